@@ -220,8 +220,8 @@ export function unlessSafeToRepeat(record: Uint8Array): Uint8Array | undefined {
   return isSafeToRepeat(record) ? undefined : record;
 }
 
-function isSafeToRepeat(record: Uint8Array): boolean {
-  return findCommandSpec(record[0] ?? 0)?.isSafeToRepeat === true;
+function isSafeToRepeat(record: Uint8Array, start = 0): boolean {
+  return findCommandSpec(record[start] ?? 0)?.isSafeToRepeat === true;
 }
 
 /** Copies about `bytes` of the period's current chunk. Returns true if the whole period is copied. */
@@ -245,10 +245,19 @@ function copyRecords(records: Uint8Array, bytes: number, source: PendingPeriod):
   const { calls, keyed, offset } = source;
   const reader = new ByteReader(records, offset);
   while (reader.remaining > 0 && reader.position - offset < bytes) {
-    const hash = reader.raw(LEDGER_HASH_BYTES);
-    const outcome = reader.raw(reader.u16());
-    if (isBatchHash(hash)) keyed.add(hash, outcome);
-    else if (isSafeToRepeat(outcome)) source.skipped += 1;
+    const start = reader.position;
+    reader.skip(LEDGER_HASH_BYTES);
+    const length = reader.u16();
+    const isBatch = isBatchHash(records, start);
+    // Two of three records are those of receives and acknowledgements, which are skipped without creating a view.
+    if (!isBatch && length > 0 && isSafeToRepeat(records, reader.position)) {
+      reader.skip(length);
+      source.skipped += 1;
+      continue;
+    }
+    const hash = records.subarray(start, start + LEDGER_HASH_BYTES);
+    const outcome = reader.raw(length);
+    if (isBatch) keyed.add(hash, outcome);
     else if (!isKeyHash(hash)) calls.add(hash, outcome);
     else if (!isSuperseded(outcome, source.from.find(hash))) keyed.add(hash, outcome);
   }
