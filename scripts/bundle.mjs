@@ -9,6 +9,7 @@ import { join, relative } from "node:path";
 import { buildConsole, CONSOLE_PAGE, CONSOLE_SITE } from "../packages/console/build.mjs";
 import { ROOT } from "./bootstrap.mjs";
 import { noticesOf } from "./notices.mjs";
+import { privateMembers } from "./private-members.mjs";
 
 const FOLDER = join(ROOT, "packages", "cli", "bundle");
 const ALERT_RULES = join(ROOT, "deploy", "prometheus", "alerts.yaml");
@@ -29,7 +30,7 @@ if (!isUpToDate()) {
     transform: { target: "node20.19" },
     // Optional native add-ons of ws.
     external: ["bufferutil", "utf-8-validate"],
-    plugins: [requireHttp()],
+    plugins: [privateMembers(), requireHttp()],
     output: {
       dir: FOLDER,
       format: "esm",
@@ -81,6 +82,7 @@ function isUpToDate() {
     ...packages.map((name) => join(ROOT, "packages", name, "tsconfig.tsbuildinfo")),
     join(ROOT, "node_modules", ".package-lock.json"),
     join(ROOT, "scripts", "bundle.mjs"),
+    join(ROOT, "scripts", "private-members.mjs"),
     ALERT_RULES,
   ];
   return madeMs > 0 && sources.every((path) => changedMs(path) <= madeMs);
