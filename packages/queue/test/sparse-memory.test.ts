@@ -55,3 +55,13 @@ test("the store's memory is divided among the queues, also if no entry follows a
   const after = [...meter.update().holders.values()].map(({ backlog }) => backlog);
   expect(after.map((bytes, at) => bytes - (before[at] ?? 0))).toEqual([4_000, 8_000]);
 });
+
+test("a paced sweep measures every queue within the requested number of updates", () => {
+  const driver = new Driver();
+  for (const queue of [1, 2, 3, 4])
+    driver.run([{ op: "create", queue, attributes: {} }, send(queue, 10)]);
+  const { meter } = driver.machine;
+  const before = meter.update().totals.backlog;
+  meter.setStorageBytes(4_000, 40);
+  expect([1, 2].map(() => meter.update(2).totals.backlog - before)).toEqual([2_000, 4_000]);
+});

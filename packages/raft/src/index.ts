@@ -15,7 +15,7 @@
  * 1. **Start.** Recover the log, make what was read durable, and construct `Raft` from it (`RaftInitial`). Before that,
  *    increase `boot` by a random step and persist it. A data directory that is empty, corrupt or provably stale starts
  *    with `probation: true`.
- * 2. **Report events.** Call `tick` every 10 to 50 ms, `step` for each message from a peer, `peerDisconnected` when a
+ * 2. **Report events.** Call `tick` by `nextTimerMs`, `step` for each message from a peer, `peerDisconnected` when a
  *    connection is refused or closed, and `heardFrom` when bytes arrive that do not form a complete message yet. Call
  *    `stalled` after a pause of the process, and `propose`, `readIndex` and the other methods on behalf of clients.
  *    Then, if `hasReady()` is true, call `ready()` and process the result as follows.

@@ -68,13 +68,18 @@ export class Raft {
     this.#softState = this.#currentSoftState();
   }
 
-  /** Advances the clock and fires due timers. Call it every 10 to 50 ms. */
+  /** Advances the clock and fires due timers. Call it no later than `nextTimerMs`. */
   tick(nowMs: MonotonicMs): void {
     const core = this.#core;
     this.#advanceClock(nowMs);
     if (core.role.kind === "leader") tickLeader(core, core.role.lead);
     else if (core.nowMs >= core.electionDueMs && core.installing === undefined) startPreVote(core);
     else repeatRejectedPreVotes(core);
+  }
+
+  /** Advances the clock without firing timers, so that the duration of a write is measured correctly. */
+  setTime(nowMs: MonotonicMs): void {
+    this.#advanceClock(nowMs);
   }
 
   /** Reports that this process did not run during the last `stallMs`. Call it before any other event at `nowMs`. */
@@ -108,6 +113,13 @@ export class Raft {
     if (role.kind !== "leader") return electionDueMs;
     const slackMs = config.electionTimeoutMinMs / 3 - config.heartbeatMs;
     return role.lead.heartbeatDueMs + Math.max(0, slackMs);
+  }
+
+  /** Makes the next heartbeat due now if it could not wait until `untilMs`, so that it leaves with those of other groups. */
+  expediteHeartbeat(untilMs: number): void {
+    const lead = this.#leaderState();
+    if (lead !== undefined && lead.transfer === undefined && this.nextTimerMs < untilMs)
+      lead.heartbeatDueMs = this.#core.nowMs;
   }
 
   /** Makes the next pre-vote due soon. A quarter of the timeout's random part remains, to avoid split votes. */

@@ -278,6 +278,7 @@ export class ReplicaHarness {
       sendHash: (index) => this.log.push(`hash of ${index}`),
       sendDedup: (to, { kind }) => this.log.push(`dedup ${kind} to ${to}`),
       later,
+      afterWrite: later,
       call: (group, { kind }) => this.log.push(`${kind} for group ${group}`),
       saveAnchor: (_anchor, done) => {
         this.log.push("anchor");

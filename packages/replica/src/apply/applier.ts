@@ -24,9 +24,10 @@ const OPERATIONS_MAX = 1_024;
 const HOUSEKEEPING_OPERATIONS = 512;
 /**
  * A follower collects small entries for this long, or up to this size. Applying them together costs less than
- * applying each with cold CPU caches, while the leader waits for the follower's write.
+ * applying each with cold CPU caches, while the leader waits for the follower's write. Nothing waits for a follower's
+ * state, so a batch that is due does not wake the node: it is applied with the next input or tick.
  */
-export const BATCH_MS = 20;
+export const BATCH_MS = 50;
 export const BATCH_BYTES: number = 64 * 1024;
 
 /** The components of the replica that are notified of each applied entry. */
@@ -142,11 +143,6 @@ export class Applier {
     );
     this.#releaser?.add(committed.entries);
     for (const { data } of committed.entries) this.#batchBytes += data.length;
-  }
-
-  /** True if committed entries have not been applied yet. */
-  get hasBacklog(): boolean {
-    return !this.#committed.isEmpty;
   }
 
   /** False while a follower should collect more entries. The first entry after a quiet period never waits. */

@@ -18,6 +18,9 @@ import { ArchiveEvictor, archivedBytes } from "./archive-evictor.ts";
 import { isLarger, type StateSize } from "./state-size.ts";
 
 const MEASURE_EVERY_MS = 100;
+const AMPLE_BYTES = 128 * 1_048_576;
+/** While memory is ample, the queues that no command has named are measured only once in this many measurements. */
+const AMPLE_SWEEP_UPDATES = 5;
 /** The ratio of the share to the free memory. A single queue gets four fifths of the budget. */
 export const SHARE_FACTOR = 4;
 /** A node that has exceeded its budget by this part is *exhausted*, and must not grow any further. */
@@ -64,7 +67,7 @@ export interface Voters {
 /** The collaborators of {@link MemoryMonitor}. */
 export interface MemoryMonitorDeps {
   /** Updates and returns the meter of each replica on this node. */
-  measure(): ReadonlyMap<GroupId, MemoryMeter>;
+  measure(sweepUpdates: number): ReadonlyMap<GroupId, MemoryMeter>;
   otherMembers(group: GroupId): readonly NodeId[];
   /** Returns undefined if the group's membership is not known yet. */
   voters?(group: GroupId): Voters | undefined;
@@ -105,6 +108,8 @@ export class MemoryMonitor {
   isOverdrawn = false;
   /** Whether a node that is not small is exhausted. */
   isExhausted = false;
+  /** Whether every node has so much free memory that less frequent measurements are enough. */
+  isAmple = true;
   /** The number of measurements so far. */
   measurements = 0;
   /** The configured budget. */
@@ -237,7 +242,7 @@ export class MemoryMonitor {
 
   #measure(): void {
     this.measurements += 1;
-    this.#meters = this.#deps.measure();
+    this.#meters = this.#deps.measure(this.isAmple ? AMPLE_SWEEP_UPDATES : 1);
     const archives = [...this.#meters.values()].flatMap((meter) => meter.archives);
     const archived = archivedBytes(archives);
     const ledgers = this.#sum((meter) => meter.ledgerBytes);
@@ -256,6 +261,9 @@ export class MemoryMonitor {
     this.retainedBytes = Math.ceil(backlog + fixed + kept);
     this.hasLargeLedgers = ledgers > budget * PART.ledgers;
     const peers = [...this.#peers.keys()].flatMap((id) => this.#currentReport(id) ?? []);
+    this.isAmple = [this, ...peers].every(
+      (node) => node.budgetBytes - node.usedBytes > AMPLE_BYTES,
+    );
     const isAnyOverBy = (part: number): boolean =>
       [this, ...peers].some(
         (node) =>

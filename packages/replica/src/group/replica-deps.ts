@@ -27,6 +27,8 @@ export interface ReplicaDeps
     clusterTime: ClusterTimeMs | undefined,
     estimatedTime: ClusterTimeMs | undefined,
   ): void;
+  /** Like `later`, for the end of a log write. It leaves the background tasks of a leader idle. */
+  afterWrite(task: () => void): void;
   sendSnapshot(to: NodeId, message: SnapshotMessage): void;
   sendHash(index: LogIndex, hash: string): void;
   /** Reports that a write is taking longer than `slowSyncMs`. */

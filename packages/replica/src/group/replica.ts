@@ -36,7 +36,6 @@ import { ConsistencyChecker } from "../apply/consistency-checker.ts";
 import { AnchorWriter } from "../clock/anchor-writer.ts";
 import { ClusterClock } from "../clock/cluster-clock.ts";
 import { ServiceMonitor } from "../clock/service-monitor.ts";
-import { IDLE_AFTER_MS } from "../clock/tick-intervals.ts";
 import { DedupSync } from "../dedup/dedup-sync.ts";
 import { FullDiskPolicy } from "../health/full-disk-policy.ts";
 import { WriteMonitor } from "../health/write-monitor.ts";
@@ -56,9 +55,9 @@ import type { RecoveredReplica } from "../startup/open-replica.ts";
 import type { RaftPacket } from "../wire/frame.ts";
 import type { SnapshotMessage } from "../wire/snapshot-message.ts";
 import type { WorkQueries } from "../workers/work-queries.ts";
-import { hasLeaderWork } from "./leader-work.ts";
 import type { ReplicaDeps } from "./replica-deps.ts";
 import { ReplicaSnapshots } from "./replica-snapshots.ts";
+import { RunSchedule } from "./run-schedule.ts";
 import { scrubReplicaFiles } from "./scrubbed-files.ts";
 
 /** The messages that a follower sends once it knows its leader. */
@@ -84,6 +83,7 @@ export class Replica {
   readonly freezeSnapshot: FreezeSnapshot;
   /** The last hour of the statistics of this group's queues. */
   readonly history: QueueSamples = new QueueSamples(this);
+  readonly schedule: RunSchedule;
   readonly #limits: ReplicaLimits;
   readonly #deps: ReplicaDeps;
   readonly #store: GroupStore;
@@ -103,9 +103,6 @@ export class Replica {
   /** Defined exactly while this replica is the leader. */
   #leadership: Leadership | undefined;
   #role: SoftState;
-  #hasInput = true;
-  #activeAtMs: MonotonicMs;
-  #polledAtMs = Number.NEGATIVE_INFINITY;
   #nowMs: MonotonicMs;
   #wallMs: WallTimeMs;
 
@@ -130,7 +127,7 @@ export class Replica {
     this.#anchorWriter = new AnchorWriter(this.#clock, deps);
     scrubReplicaFiles(recovered.store, recovered, this.#anchorWriter, deps.crc32);
     this.dedupSync = new DedupSync(() => this.machine, deps);
-    this.#activeAtMs = now.ms;
+    this.schedule = new RunSchedule(now.ms);
     this.#nowMs = now.ms;
     this.#wallMs = now.wallMs;
     const status = recovered.raft.status();
@@ -267,7 +264,7 @@ export class Replica {
 
   /** Discards lost messages at an operator's request. `done` receives true once the request is durable. */
   discardLost(refs: readonly BodyRef[], done: (ok: boolean) => void): void {
-    this.#hasInput = true;
+    this.recordInput();
     this.#lost.discard(refs, done);
   }
 
@@ -288,12 +285,14 @@ export class Replica {
     return this.#clock.now(nowMs);
   }
 
-  /** Returns the time until this replica needs a tick. It is 0 during elections and work without a deadline. */
-  untilDeadlineMs(): number {
-    const isInUse = this.#nowMs - Math.max(this.#activeAtMs, this.#polledAtMs) < IDLE_AFTER_MS;
-    if (this.#role.leader === 0 || (isInUse && this.#needsTicks())) return 0;
-    const untilTimerMs = Math.min(this.#raft.nextTimerMs, this.pollDeadlineMs) - this.#nowMs;
-    return this.isLeader ? Math.min(untilTimerMs, this.untilWorkMs()) : untilTimerMs;
+  /** Returns when this replica needs a tick, which is soon during elections and work without a deadline. */
+  nextTickMs(): number {
+    const { schedule } = this;
+    if (this.#role.leader === 0 || (schedule.isInUse(this.#nowMs) && this.#needsTicks()))
+      return schedule.tickFor(0);
+    const timerMs = Math.min(this.#raft.nextTimerMs, this.pollDeadlineMs);
+    const workMs = this.isLeader ? this.#nowMs + this.untilWorkMs() : timerMs;
+    return schedule.tickFor(Math.min(timerMs, workMs));
   }
 
   /** No long poll for messages ends before this time. */
@@ -302,8 +301,7 @@ export class Replica {
   }
 
   #needsTicks(): boolean {
-    if (!this.#writes.isIdle || this.#applier.hasBacklog || this.history.isSampling) return true;
-    return this.machine.sweep(0) || hasLeaderWork(this.#leadership, this.machine);
+    return this.#leadership?.needsTicks || this.history.isSampling || this.machine.sweep(0);
   }
 
   /** Returns the time until the next deadline or schedule of the state machine. */
@@ -314,21 +312,17 @@ export class Replica {
     return Math.min(dueMs - this.#clock.now(this.#nowMs), untilScheduleMs);
   }
 
-  /** When this replica last had a write, a commit, a new role, a snapshot or a request other than an empty poll. */
-  get activeAtMs(): MonotonicMs {
-    return this.#activeAtMs;
-  }
-
-  /** True if an event since the last `run` may have left work for the next one. */
-  get hasInput(): boolean {
-    return this.#hasInput;
+  /** Names work for which this replica should have been run, or returns undefined. Simulations check this. */
+  findOverdueWork(): string | undefined {
+    return this.#raft.hasReady() ? "the output of Raft" : this.#leadership?.findOverdueWork();
   }
 
   // --- events -----------------------------------------------------------------------------------
 
-  /** Includes this replica in the engine's next run, even if it is idle. */
+  /** Includes this replica and its background tasks in the engine's next run. */
   recordInput(): void {
-    this.#hasInput = true;
+    this.schedule.hasInput = true;
+    this.#leadership?.recordChange();
   }
 
   /** Advances the clock. A request may close a log entry, which must not get a time from before a pause. */
@@ -340,7 +334,8 @@ export class Replica {
   /** Advances the clock and fires due timers. Call it every 10 to 100 ms. */
   tick(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
     this.setTime(nowMs, wallMs);
-    this.#hasInput = true;
+    this.schedule.hasInput = true;
+    this.schedule.tickedAtMs = nowMs;
     this.#raft.tick(nowMs);
     this.#leadership?.tick(nowMs);
     this.#snapshots.tick(nowMs);
@@ -362,7 +357,7 @@ export class Replica {
     nowMs: MonotonicMs,
   ): void {
     this.#nowMs = nowMs;
-    this.#hasInput = true;
+    this.schedule.hasInput = true;
     if (this.group !== 0 && areErasDifferent(message.term, this.#raft.term)) return;
     // A delayed admission must not give an empty replica the vote of the one that this process dropped.
     if (message.kind === "readmit" && message.incarnation <= this.#deps.droppedIncarnation) return;
@@ -383,7 +378,8 @@ export class Replica {
   /** Processes a snapshot message, which also counts as contact with its sender. */
   onSnapshotMessage(from: NodeId, message: SnapshotMessage, nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
-    this.#activeAtMs = this.#nowMs;
+    this.schedule.activeAtMs = nowMs;
+    this.recordInput();
     this.#raft.heardFrom(nowMs, from);
     this.#snapshots.onMessage(from, message, nowMs);
   }
@@ -395,24 +391,25 @@ export class Replica {
 
   /** Creates a snapshot for a backup that covers the current applied index and at least `from`. */
   snapshot(done: StoreDone<SnapshotSender>, from: LogIndex = logIndex(0)): void {
-    this.#hasInput = true;
+    this.recordInput();
     this.#snapshots.create(from, done);
   }
 
   /** Reports that the connection to or from a peer has closed. */
   peerDown(peer: NodeId, nowMs: MonotonicMs): void {
-    this.#hasInput = true;
+    this.recordInput();
     this.#raft.peerDisconnected(nowMs, peer);
   }
 
   /** Submits a request. The ticket gets one reply, possibly synchronously. */
   submit(ticket: Ticket, request: EngineRequest): void {
-    this.#hasInput = true;
+    this.recordInput();
     if (this.#leadership === undefined)
       ticket.reply({ kind: "not-leader", leader: this.#role.leader });
     else this.#leadership.admission.submit(ticket, request, this.#nowMs);
-    if (request.kind === "receive" && !this.#needsTicks()) this.#polledAtMs = this.#nowMs;
-    else this.#activeAtMs = this.#nowMs;
+    const isEmptyPoll = request.kind === "receive" && this.#leadership?.proposals.hasOpen !== true;
+    if (isEmptyPoll && !this.#needsTicks()) this.schedule.polledAtMs = this.#nowMs;
+    else this.schedule.activeAtMs = this.#nowMs;
   }
 
   /**
@@ -420,7 +417,7 @@ export class Replica {
    * leases are undone once it is applied.
    */
   cancel(ticket: Ticket): void {
-    this.#hasInput = true;
+    this.recordInput();
     ticket.cancelled = true;
     this.#leadership?.receives.cancel(ticket);
     this.#leadership?.results.cancel(ticket);
@@ -428,13 +425,13 @@ export class Replica {
 
   /** Undoes a grant that could not be delivered, which makes its messages available again. */
   undo(grant: GrantedOutcome): void {
-    this.#hasInput = true;
+    this.recordInput();
     if (grant.count > 0) this.#leadership?.receives.grants.undo(grant);
   }
 
   /** Ends all long polls without further waiting, for shutdown. */
   endPolls(): void {
-    this.#hasInput = true;
+    this.recordInput();
     this.#leadership?.receives.endAll();
     this.#leadership?.results.endAll();
   }
@@ -443,7 +440,8 @@ export class Replica {
    * Switches to the state machine loaded from an installed snapshot, which also ends any checkpoint of the old state.
    */
   replaceMachine(machine: QueueMachine, appliedTerm: Term): void {
-    this.#activeAtMs = this.#nowMs;
+    this.schedule.activeAtMs = this.#nowMs;
+    this.recordInput();
     this.#applier.replaceMachine(machine, appliedTerm);
     this.#clock.raiseFloor(machine.now);
     this.#consistency.reset();
@@ -454,7 +452,7 @@ export class Replica {
 
   /** Makes this replica the only voter of its group's next era. If it returns false, call it again later. */
   refound(refounding: Refounding, nowMs: MonotonicMs): boolean {
-    this.#hasInput = true;
+    this.recordInput();
     this.#snapshots.isRefounding = this.#raft.refound(nowMs, refounding);
     return this.#snapshots.isRefounding;
   }
@@ -471,7 +469,8 @@ export class Replica {
   /** Processes pending work. Returns true if more work remains, so that it should be called again immediately. */
   run(nowMs: MonotonicMs, wallMs: WallTimeMs): boolean {
     this.setTime(nowMs, wallMs);
-    this.#hasInput = false;
+    this.#raft.setTime(nowMs);
+    this.schedule.hasInput = false;
     // A checkpoint needs the log to be durable up to the applied index. On a full disk, apply only durable entries.
     const isFull = this.#deps.isStorageFull();
     const upTo = isFull ? this.#store.stats().durableIndex : Number.POSITIVE_INFINITY;
@@ -484,6 +483,7 @@ export class Replica {
       const applied = this.#applySome();
       if (!had && !applied) {
         this.#snapshots.checkpointIfDue(nowMs);
+        this.schedule.dueMs = this.nextTickMs();
         return (
           this.machine.archiveIfDue(this.#clock.now(nowMs)) ||
           this.#leadership?.admission.isDue === true
@@ -502,7 +502,7 @@ export class Replica {
   handleReady(): boolean {
     if (!this.#raft.hasReady()) return false;
     const ready = this.#raft.ready();
-    if (ready.committed !== undefined) this.#activeAtMs = this.#nowMs;
+    if (ready.committed !== undefined) this.schedule.activeAtMs = this.#nowMs;
     if (ready.softState !== undefined) this.#roleChanged(ready.softState);
     if (ready.writeId !== undefined) this.#write(ready, ready.writeId);
     for (const message of ready.messages) {
@@ -515,7 +515,7 @@ export class Replica {
     const reads = this.#leadership?.reads;
     for (const { context, index } of ready.readStates) reads?.confirmed(context, index);
     // The read index may be applied already, in which case no later apply would serve these reads.
-    if (ready.readStates.length > 0) reads?.serveUpTo(this.machine.appliedIndex);
+    if (ready.readStates.length > 0) this.#leadership?.serveUpTo(this.machine.appliedIndex);
     for (const request of ready.readEntries) {
       this.#store.readEntries(request, (result) =>
         this.#deps.later(() => {
@@ -529,26 +529,22 @@ export class Replica {
   }
 
   #write(ready: Ready, writeId: number): void {
-    this.#activeAtMs = this.#nowMs;
+    this.schedule.activeAtMs = this.#nowMs;
     this.#writes.began(this.#nowMs);
     this.#store.append({ hardState: ready.hardState, entries: ready.entries }, (result) =>
-      this.#deps.later(() => {
+      this.#deps.afterWrite(() => {
+        this.schedule.hasInput = true;
         this.#writes.ended(this.#nowMs);
-        if (!result.ok) {
-          this.#storeFailed(result.failure);
-          return;
-        }
-        this.#raft.persisted(writeId);
-        this.#recordMatchVectors(ready.entries);
+        if (result.ok) this.#persisted(writeId, ready.entries);
+        else this.#storeFailed(result.failure);
       }),
     );
   }
 
-  /**
-   * Records match vectors as soon as their entries are durable, because a node on a stale disk may campaign before the
-   * entries are applied.
-   */
-  #recordMatchVectors(entries: readonly Entry[]): void {
+  #persisted(writeId: number, entries: readonly Entry[]): void {
+    this.#raft.setTime(this.#nowMs);
+    this.#raft.persisted(writeId);
+    // A node on a stale disk may campaign before the entries are applied, so their match vectors are recorded now.
     for (const entry of entries) {
       const vector = entry.kind === "commands" ? readMatchVector(entry.data) : undefined;
       if (vector !== undefined) this.#raft.recordMatchVector(entry, vector);
@@ -556,7 +552,7 @@ export class Replica {
   }
 
   #roleChanged(state: SoftState): void {
-    this.#activeAtMs = this.#nowMs;
+    this.schedule.activeAtMs = this.#nowMs;
     const previous = this.#leadership;
     this.#role = state;
     this.#store.setLeading(state.role === "leader", state.term);
@@ -580,9 +576,9 @@ export class Replica {
     if (mayWait && !this.#applier.isBatchDue) return false;
     const last = this.#applier.run();
     if (last === undefined) return false;
-    this.#activeAtMs = this.#nowMs;
+    this.schedule.activeAtMs = this.#nowMs;
     this.freezeSnapshot.onApplied();
-    this.#leadership?.reads.serveUpTo(last);
+    this.#leadership?.serveUpTo(last);
     for (const queue of this.machine.drainWoken()) this.#leadership?.receives.markWoken(queue);
     // Followers drain the list too, because it would otherwise grow without a limit.
     for (const { queueId, sequence } of this.machine.jobs.drainEnded())

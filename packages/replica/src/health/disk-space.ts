@@ -103,6 +103,12 @@ export class DiskSpace {
     return Math.abs(now.roomBytes - before.roomBytes) > step;
   }
 
+  /** True while this node is short of space, or any node has restricted a queue. */
+  get hasReport(): boolean {
+    const { disk, memory } = this.restricted;
+    return this.ownRoom !== undefined || !disk.isEmpty || !memory.isEmpty;
+  }
+
   /** Returns the report to send to the peers, if there is anything to report. */
   takeReport(): SpaceReport | undefined {
     const room = this.ownRoom;

@@ -82,3 +82,15 @@ test("a node reports immediately that its disk is full or has space again, even 
   disk.isFull = false;
   expect(urgentReport()).toEqual({ kind: "conditions", names: ["clock.set"] });
 });
+
+test("a change of the load, the conditions or the host's information is news once", () => {
+  let [conditions, nodeInfo]: [string[], string] = [[], "{}"];
+  const { self } = bench({ conditions: () => conditions, nodeInfo: () => nodeInfo });
+  self.takeNews("steady");
+  expect(self.takeNews("steady")).toBe(false);
+  conditions = ["clock.set"];
+  expect([self.takeNews("steady"), self.takeNews("steady")]).toEqual([true, false]);
+  nodeInfo = '{"backupPriority":1}';
+  expect([self.takeNews("steady"), self.takeNews("steady")]).toEqual([true, false]);
+  expect([self.takeNews("delayed"), self.takeNews("delayed")]).toEqual([true, false]);
+});

@@ -17,7 +17,7 @@ export interface StatusReporterDeps {
   status(): RaftStatus | undefined;
   isDead(): boolean;
   isStorageFull(): boolean;
-  readonly diskSpace?: Pick<DiskSpace, "hasUrgentChange" | "takeReport">;
+  readonly diskSpace?: Pick<DiskSpace, "hasUrgentChange" | "hasReport" | "takeReport">;
   /** Returns the addresses of all known members. */
   members(): readonly MemberAddress[];
   /** Returns the lineage of this node's data. It is "" by default. */
@@ -39,6 +39,7 @@ export class StatusReporter {
   readonly #deps: StatusReporterDeps;
   /** Whether the last report said that the disk is full. Undefined if it has never been full. */
   #reportedFull: boolean | undefined;
+  #hostReports = "";
 
   constructor(config: ReportConfig, deps: StatusReporterDeps) {
     this.#config = config;
@@ -72,6 +73,14 @@ export class StatusReporter {
    */
   get hasUrgentChange(): boolean {
     return this.#hasFullChanged || this.#deps.diskSpace?.hasUrgentChange === true;
+  }
+
+  /** Returns true if disk space or memory is short, or the load or the host's reports are new since the last call. */
+  takeNews(load: string): boolean {
+    const before = this.#hostReports;
+    this.#hostReports = `${load} ${this.#conditions()} ${this.#config.nodeInfo?.()}`;
+    const isShort = this.hasUrgentChange || this.#deps.diskSpace?.hasReport === true;
+    return isShort || this.#hostReports !== before;
   }
 
   get #hasFullChanged(): boolean {

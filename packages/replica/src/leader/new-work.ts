@@ -61,6 +61,11 @@ export class NewWork {
     );
   }
 
+  /** The number of waiting calls. */
+  get size(): number {
+    return this.#queue.size;
+  }
+
   /** The size of the waiting commands. */
   get bytes(): number {
     return this.#bytes;

@@ -41,6 +41,11 @@ export class WaitingCompletions implements LeaderTask {
     this.#resubmit = resubmit;
   }
 
+  /** The number of waiting acknowledgements. */
+  get size(): number {
+    return this.#waiting.length;
+  }
+
   /** Makes a `complete` wait. Returns "expired" if it has waited long enough, and "overflow" if it cannot wait. */
   hold(ticket: Ticket, request: CommandRequest, queueId: QueueId): "held" | "expired" | "overflow" {
     const nowMs = this.#deps.clusterNow();

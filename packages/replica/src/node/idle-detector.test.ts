@@ -11,6 +11,7 @@ function startedDetector(changes: Partial<IdleDetectorDeps> = {}): IdleDetector 
     isWaiting: () => false,
     needsTicks: () => false,
     nextDeadlineMs: () => Number.POSITIVE_INFINITY,
+    nextTickMs: () => Number.POSITIVE_INFINITY,
     maySkipTicksFor: () => true,
     hasPartitionPolls: () => false,
     replicas: () => [],
@@ -38,7 +39,7 @@ test("a call that waits for its retry keeps a node ticking", () => {
 });
 
 test.each([
-  ["a call in progress", { needsTicks: () => true }],
+  ["a large frame in flight", { needsTicks: () => true }],
   ["a poll of a partitioned queue", { hasPartitionPolls: () => true }],
 ])("%s keeps a node ticking while requests arrive", (_name, changes) => {
   const detector = startedDetector(changes);

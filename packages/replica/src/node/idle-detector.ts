@@ -1,14 +1,15 @@
 /**
  * Decides how long the host may wait before it runs the engine again without an input. A node sleeps until its next
  * deadline. It ticks every 10 ms only during work that reports no deadline, and after a rare event that may start some.
+ * Otherwise a node in a healthy cluster is *steady*: calls, writes and frames drive its replicas, and it ticks rarely.
  *
  * A node that stays idle in a healthy cluster becomes *quiescent*: it ticks only to send its status, and otherwise just
  * exchanges heartbeats. After each tick, the node remains quiescent only if nothing can become due before the next one.
- * A host that never asks how long it may sleep never has a quiescent node.
+ * A host that never asks how long it may sleep never has a steady or quiescent node.
  */
 
 import type { EngineReply } from "../api/engine-request.ts";
-import { IDLE_AFTER_MS, SLEEP_MS_MAX, TICK_EVERY_MS } from "../clock/tick-intervals.ts";
+import { IDLE_AFTER_MS, type Pace, SLEEP_MS_MAX, TICK_EVERY_MS } from "../clock/tick-intervals.ts";
 import type { Replica } from "../group/replica.ts";
 import { STATUS_EVERY_MS } from "../health/peer-status.ts";
 import { METADATA_GROUP } from "../layout/layout.ts";
@@ -40,10 +41,12 @@ export interface IdleDetectorDeps {
   diskChanges(): number;
   /** Returns true while the node is starting, or a call is waiting for its retry. */
   isWaiting(): boolean;
-  /** Returns true while a call other than a receive or a large frame is in flight, or group 0 is changing. */
+  /** Returns true while large frames are in flight, group 0 is changing, or the storage needs every tick. */
   needsTicks(): boolean;
   /** Returns the next deadline of the router and the storage. */
   nextDeadlineMs(): number;
+  /** Returns when the node or one of its replicas must tick, unless the node is quiescent. */
+  nextTickMs(): number;
   /** Returns true if the cluster is healthy, and no component other than the replicas needs a tick within `ms`. */
   maySkipTicksFor(ms: number): boolean;
   /** Returns true if long polls on partitioned queues may be waiting at this node. */
@@ -55,6 +58,9 @@ export interface IdleDetectorDeps {
 export class IdleDetector {
   readonly #deps: IdleDetectorDeps;
   #isQuiescent = false;
+  #isSteady = false;
+  /** The result of `maySkipTicksFor` after the last tick, or undefined until it is needed. */
+  #maySkipTicks: boolean | undefined;
   /** True if a tick has seen every event so far, and `sleepMs` has not been called since. */
   #hasTicked = false;
   /** When each kind of event last occurred. A time is infinite from the event until the next call of `sleepMs`. */
@@ -70,6 +76,11 @@ export class IdleDetector {
 
   get isQuiescent(): boolean {
     return this.#isQuiescent;
+  }
+
+  get pace(): Pace {
+    if (this.#isQuiescent) return "quiescent";
+    return this.#isSteady ? "steady" : "ticking";
   }
 
   /** The last result of `sleepMs`. */
@@ -92,6 +103,7 @@ export class IdleDetector {
   /** Records an event such as an election, a new connection, or a step of a snapshot, a repair or a backup. */
   recordRareEvent(): void {
     this.#rareEventAtMs = Number.POSITIVE_INFINITY;
+    this.#isSteady = false;
     this.recordActivity();
   }
 
@@ -109,6 +121,7 @@ export class IdleDetector {
   }
 
   recordTick(): void {
+    this.#maySkipTicks = undefined;
     this.#hasTicked = true;
   }
 
@@ -131,13 +144,17 @@ export class IdleDetector {
     this.#inputAtMs = Math.min(this.#inputAtMs, nowMs);
     this.#activeAtMs = Math.min(this.#activeAtMs, nowMs);
     this.#rareEventAtMs = Math.min(this.#rareEventAtMs, nowMs);
-    if (this.#needsEveryTick(nowMs)) {
+    const needsEveryTick = this.#needsEveryTick(nowMs);
+    this.#isSteady = !needsEveryTick && this.#isHealthy();
+    if (needsEveryTick) {
       this.endQuiescence();
       return TICK_EVERY_MS;
     }
     if (this.#hasTicked) this.#isQuiescent = this.#mayBeQuiescent(nowMs);
     this.#hasTicked = false;
-    const sleepMs = this.#isQuiescent ? this.#untilRaftTimerMs(nowMs) : this.#untilDeadlineMs();
+    const sleepMs = this.#isQuiescent
+      ? this.#untilRaftTimerMs(nowMs)
+      : Math.min(SLEEP_MS_MAX, this.#deps.nextTickMs() - nowMs);
     return Math.max(TICK_EVERY_MS, Math.min(sleepMs, this.#deps.nextDeadlineMs() - nowMs));
   }
 
@@ -145,27 +162,24 @@ export class IdleDetector {
     const deps = this.#deps;
     if (deps.isWaiting() || nowMs - this.#rareEventAtMs < IDLE_AFTER_MS) return true;
     if (nowMs - this.#inputAtMs >= IDLE_AFTER_MS) return false;
-    if (deps.needsTicks() || deps.hasPartitionPolls()) return true;
-    // The last tick of a quiescent node has already asked this question.
-    return !this.#isQuiescent && !deps.maySkipTicksFor(QUIESCENT_TICK_MS_MAX);
+    return deps.needsTicks() || deps.hasPartitionPolls() || !this.#isHealthy();
   }
 
-  #untilDeadlineMs(): number {
-    let sleepMs = SLEEP_MS_MAX;
-    for (const replica of this.#deps.replicas())
-      sleepMs = Math.min(sleepMs, replica.untilDeadlineMs());
-    return sleepMs;
+  #isHealthy(): boolean {
+    this.#maySkipTicks ??= this.#deps.maySkipTicksFor(QUIESCENT_TICK_MS_MAX);
+    return this.#maySkipTicks;
   }
 
   #mayBeQuiescent(nowMs: number): boolean {
     if (nowMs - this.#activeAtMs < QUIESCENT_AFTER_MS) return false;
     for (const replica of this.#deps.replicas()) {
-      if (replica.hasInput || replica.role.leader === 0 || replica.history.isSampling) return false;
+      const { hasInput, activeAtMs } = replica.schedule;
+      if (hasInput || replica.role.leader === 0 || replica.history.isSampling) return false;
       const hasPurgedPages = replica.machine.sweep(0);
-      if (hasPurgedPages || nowMs - replica.activeAtMs < QUIESCENT_AFTER_MS) return false;
+      if (hasPurgedPages || nowMs - activeAtMs < QUIESCENT_AFTER_MS) return false;
       if (replica.isLeader && replica.untilWorkMs() <= QUIESCENT_TICK_MS_MAX) return false;
     }
-    return this.#deps.maySkipTicksFor(QUIESCENT_TICK_MS_MAX);
+    return this.#isHealthy();
   }
 
   #untilRaftTimerMs(nowMs: number): number {

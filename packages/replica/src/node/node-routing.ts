@@ -95,7 +95,10 @@ export function createNodeRouting(
     isOfOtherEra: (peer, group) => replicas.isOfOtherEra(peer, group),
     onBackupMessage: (from, group, message) => node.backups.onFrame(from, group, message),
     greeted: (from, frame) => deps.startup().greeted(from, frame),
-    groupsReported: (from, frame) => peers.groupReporter.onReport(from, frame),
+    groupsReported: (from, frame) => {
+      peers.groupReporter.onReport(from, frame);
+      router.observeLeaders();
+    },
     statusReceived: () => replicas.reportLostEntries(),
     reportUnknownKind: (from, of, kind) => peers.reportUnknownKind(from, of, kind),
   });

@@ -84,12 +84,13 @@ export class NodeEngine {
     diskChanges: () => this.#startup.storage?.diskChanges ?? 0,
     isWaiting: () => this.phase !== "running" || this.#router.hasWaitingCalls,
     needsTicks: () =>
-      this.#router.needsTicks ||
+      this.#router.forwarded.hasBacklog ||
       this.#peers.links.hasTransfers ||
-      this.#timers.isMetadataChanging(this.#nowMs),
+      this.#timers.needsTicks(this.#nowMs),
     nextDeadlineMs: () =>
       Math.min(this.#router.nextScanMs, this.#startup.storage?.confirmDueMs ?? Infinity),
-    maySkipTicksFor: (ms) => this.#timers.maySkipTicksFor(ms),
+    nextTickMs: () => this.#timers.dueMs,
+    maySkipTicksFor: (ms) => this.#timers.maySkipTicksFor(ms, this.#nowMs),
     hasPartitionPolls: () => this.partitions.hasPolls,
     replicas: () => this.replicas(),
   });
@@ -272,12 +273,13 @@ export class NodeEngine {
     for (const task of tasks) task();
     this.#peers.links.run(nowMs);
     this.#replicas.followEras(this.#startup.storage?.boot);
+    this.#startup.storage?.advance(nowMs);
     this.#timers.run(nowMs, wallMs);
     this.#responseBudget.tick(nowMs);
     this.partitions.run(nowMs);
     this.#router.run(nowMs);
     this.#stager.run(nowMs);
-    const more = this.#replicas.run(nowMs, wallMs, this.#idle.isQuiescent);
+    const more = this.#replicas.run(nowMs, wallMs, this.#idle.pace);
     if (more) this.#idle.endQuiescence();
     if (more || this.#inbox.length > 0 || this.#router.hasUnstartedCalls) this.#ports.wake();
   }
@@ -380,10 +382,7 @@ export class NodeEngine {
   }
 
   /** The node's memory budget, and the use that eviction cannot reduce. */
-  get memory(): {
-    readonly budgetBytes: number;
-    readonly retainedBytes: number;
-  } {
+  get memory(): { readonly budgetBytes: number; readonly retainedBytes: number } {
     return this.#replicas.memoryMonitor;
   }
 

@@ -1,7 +1,6 @@
 /**
- * Decides which replicas take part in an engine run. A busy group makes the engine run a thousand times a second, and
- * the node's other replicas must not add to the cost of each run. They are ticked as rarely as on an idle node, and run
- * only for a tick, an input or a deadline.
+ * Decides which replicas take part in an engine run. A replica runs only for an input, for a tick of the node, or at
+ * its deadline (see group/run-schedule.ts), so the cost of a run does not depend on the node's other replicas.
  */
 import type { MonotonicMs, WallTimeMs } from "@kqueuey/base";
 import { IDLE_AFTER_MS, SLEEP_MS_MAX, TICK_EVERY_MS } from "../clock/tick-intervals.ts";
@@ -12,28 +11,40 @@ const PUMP_BYTES = 128 * 1024;
 
 /** Ticks and runs the replicas of one node. */
 export class ReplicaScheduler {
+  /** The earliest deadline of a replica, as of the last run outside quiescence. */
+  dueMs = 0;
+  /** True if the current engine run includes a tick. */
+  hasTicked = false;
   readonly #replicas: ReadonlyMap<unknown, Replica>;
   /** When the idle replicas are ticked next, unless one has an earlier deadline. */
   #idleTickMs = 0;
   #tickedAtMs = 0;
-  /** True if the current engine run includes a tick. */
-  #hasTicked = false;
+  #wallAheadMs = 0;
 
   constructor(replicas: ReadonlyMap<unknown, Replica>) {
     this.#replicas = replicas;
   }
 
-  /** Fires the replicas' timers and advances their checkpoints. */
+  /** Tells the replicas the time. A step of the wall clock is an input, because it moves the deadlines of schedules. */
+  setTime(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
+    const hasStepped = Math.abs(wallMs - nowMs - this.#wallAheadMs) > TICK_EVERY_MS;
+    if (hasStepped) this.#wallAheadMs = wallMs - nowMs;
+    for (const replica of this.#replicas.values()) {
+      replica.setTime(nowMs, wallMs);
+      if (hasStepped) replica.recordInput();
+    }
+  }
+
+  /** Fires the replicas' timers and advances their checkpoints. Beside a busy replica, idle ones skip most ticks. */
   tick(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
-    this.#hasTicked = true;
+    this.hasTicked = true;
     // After a sleep, all groups send their heartbeats together, so that they do not wake the nodes one by one.
     const hasSlept = nowMs - this.#tickedAtMs > 3 * TICK_EVERY_MS;
     this.#tickedAtMs = nowMs;
     const ticksAll = hasSlept || nowMs >= this.#idleTickMs || !this.#hasBusyReplica(nowMs);
     if (ticksAll) this.#idleTickMs = nowMs + SLEEP_MS_MAX;
     for (const replica of this.#replicas.values()) {
-      if (ticksAll || isBusy(replica, nowMs) || replica.untilDeadlineMs() <= 0)
-        replica.tick(nowMs, wallMs);
+      if (ticksAll || isBusy(replica, nowMs)) replica.tick(nowMs, wallMs);
       replica.pump(PUMP_BYTES);
     }
   }
@@ -48,20 +59,23 @@ export class ReplicaScheduler {
 
   /** Processes the replicas' pending work. Returns true if more work remains. */
   run(nowMs: MonotonicMs, wallMs: WallTimeMs, isQuiescent: boolean): boolean {
-    if (isQuiescent && !this.#hasTicked) return this.#runQuiescent(nowMs, wallMs);
-    let more = false;
+    if (isQuiescent && !this.hasTicked) return this.#runQuiescent(nowMs, wallMs);
     for (const replica of this.#replicas.values()) {
+      const { schedule } = replica;
+      if (nowMs >= schedule.dueMs && nowMs > schedule.tickedAtMs) replica.tick(nowMs, wallMs);
       // The node's timers call Raft directly, for example to transfer leadership.
-      const isDue =
-        replica.hasInput ||
-        isBusy(replica, nowMs) ||
-        (this.#hasTicked && replica.raft.hasReady()) ||
-        (replica.isLeader && replica.untilWorkMs() <= 0);
-      if (!isDue || !replica.run(nowMs, wallMs)) continue;
-      replica.recordInput();
-      more = true;
+      const isDue = schedule.hasInput || (this.hasTicked && replica.raft.hasReady());
+      if (isDue && replica.run(nowMs, wallMs)) replica.recordInput();
     }
-    this.#hasTicked = false;
+    this.hasTicked = false;
+    let dueMs = Number.POSITIVE_INFINITY;
+    let more = false;
+    // One replica's run can be an input of another that has already had its turn.
+    for (const { schedule } of this.#replicas.values()) {
+      dueMs = Math.min(dueMs, schedule.dueMs);
+      more ||= schedule.hasInput;
+    }
+    this.dueMs = dueMs;
     return more;
   }
 
@@ -69,10 +83,9 @@ export class ReplicaScheduler {
   #runQuiescent(nowMs: MonotonicMs, wallMs: WallTimeMs): boolean {
     let more = false;
     for (const replica of this.#replicas.values()) {
-      // A write must wait for the full run, whose tick brings the clock of the storage up to date.
       if (isBusy(replica, nowMs)) return true;
       if (replica.waitingPolls === 0) replica.handleReady();
-      else if (replica.hasInput && replica.run(nowMs, wallMs)) more = true;
+      else if (replica.schedule.hasInput && replica.run(nowMs, wallMs)) more = true;
       more ||= isBusy(replica, nowMs);
     }
     return more;
@@ -85,5 +98,5 @@ export class ReplicaScheduler {
 }
 
 function isBusy(replica: Replica, nowMs: MonotonicMs): boolean {
-  return nowMs - replica.activeAtMs < IDLE_AFTER_MS;
+  return nowMs - replica.schedule.activeAtMs < IDLE_AFTER_MS;
 }

@@ -91,19 +91,22 @@ export class GrantDelivery {
     };
     this.#deps.readResponseBodies(bodyRangesOf(grant), read, {
       isObsolete: () => receive.ticket.cancelled || !this.#isHeld(grant),
-      dropped: () => {
-        this.#receives.unregister(receive);
-        this.undo(grant);
-        if (receive.ticket.cancelled) return;
-        receive.ticket.reply(
-          failure(
-            "UNAVAILABLE",
-            "the lease expired while waiting for memory behind larger responses: retry the request",
-          ),
-        );
-      },
+      // The budget is shared by all groups, so this call can come from outside this replica's run.
+      dropped: () => this.#deps.later(() => this.#drop(receive, grant)),
     });
     returned = true;
+  }
+
+  #drop(receive: Receive, grant: GrantedOutcome): void {
+    this.#receives.unregister(receive);
+    this.undo(grant);
+    if (receive.ticket.cancelled) return;
+    receive.ticket.reply(
+      failure(
+        "UNAVAILABLE",
+        "the lease expired while waiting for memory behind larger responses: retry the request",
+      ),
+    );
   }
 
   /**

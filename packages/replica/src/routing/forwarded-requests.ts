@@ -53,7 +53,6 @@ interface Forwarded {
   readonly requester: Requester;
   readonly group: GroupId;
   readonly ticket: Ticket;
-  readonly isReceive: boolean;
 }
 
 /** The peer that forwarded a request, and its serial for it. */
@@ -73,8 +72,6 @@ export class ForwardedRequests {
   readonly #backlog = new ResponseBacklog();
   /** The requests whose response could not be sent, by the same key. The peer is told to retry when it reconnects. */
   readonly #unsentReplies = new Map<string, Requester>();
-  /** How many of the requests in progress are receives. */
-  #receives = 0;
   #nowMs: MonotonicMs = monotonic(0);
 
   constructor(callsMax: number, deps: ForwardedRequestsDeps) {
@@ -82,9 +79,9 @@ export class ForwardedRequests {
     this.#deps = deps;
   }
 
-  /** True if a request other than a receive is in progress, or a response is buffered. */
-  get needsTicks(): boolean {
-    return this.#forwarded.size > this.#receives || !this.#backlog.isEmpty;
+  /** True if responses are waiting for room on a link, which no input announces. */
+  get hasBacklog(): boolean {
+    return !this.#backlog.isEmpty;
   }
 
   /** Advances the clock by which the duration of a request is measured. */
@@ -141,7 +138,7 @@ export class ForwardedRequests {
             this.#deps.served?.({ callId, from, requestKind: request.kind, durationMs, result });
           }
           if (isWanted) {
-            this.#forget(key);
+            this.#forwarded.delete(key);
             if (reply.kind === "failed") this.#rejections.set(key, reply);
             this.#reply(requester, reply, lost);
           } else lost();
@@ -151,9 +148,7 @@ export class ForwardedRequests {
         receive: 0,
       };
       const { group } = frame;
-      const isReceive = request.kind === "receive";
-      if (isReceive) this.#receives += 1;
-      this.#forwarded.set(key, { key, requester, group, ticket, isReceive });
+      this.#forwarded.set(key, { key, requester, group, ticket });
       if (this.#deps.stager?.take(group, ticket, request) !== true) replica.submit(ticket, request);
     }
   }
@@ -164,7 +159,7 @@ export class ForwardedRequests {
     this.#backlog.drop(key);
     const found = this.#forwarded.get(key);
     if (found === undefined) return;
-    this.#forget(key);
+    this.#forwarded.delete(key);
     this.#deps.replica(found.group)?.cancel(found.ticket);
   }
 
@@ -188,15 +183,10 @@ export class ForwardedRequests {
     }
     for (const { key, requester, group, ticket } of this.#forwarded.values()) {
       if (ticket.origin !== peer) continue;
-      this.#forget(key);
+      this.#forwarded.delete(key);
       this.#deps.replica(group)?.cancel(ticket);
       this.#unsentReplies.set(key, requester);
     }
-  }
-
-  #forget(key: string): void {
-    if (this.#forwarded.get(key)?.isReceive === true) this.#receives -= 1;
-    this.#forwarded.delete(key);
   }
 
   /**

@@ -1,15 +1,16 @@
 /**
- * Joins the heartbeats and heartbeat responses of a quiescent node into one frame per peer and heartbeat interval. The
- * frame is an ordinary `raft` frame with several packets, which every version reads. Messages are only delayed, and
- * never altered or reordered, so Raft's safety does not depend on this class.
+ * Joins the heartbeats and heartbeat responses of a steady or quiescent node into one frame per peer and heartbeat
+ * interval. The frame is an ordinary `raft` frame with several packets, which every version reads. Messages are only
+ * delayed, and never altered or reordered, so Raft's safety does not depend on this class.
  *
- * A response waits for the next heartbeat to the same peer if this node has only just sent one. There are two
- * exceptions. A response with a new round or term may confirm a read or depose a leader, and the responses of group 0
- * measure the round-trip time.
+ * A response waits for the next Raft message to the same peer. On a steady node it waits until the next tick at most,
+ * and on a quiescent node only if that has just sent a heartbeat. There are two exceptions. A response with a new round
+ * or term may confirm a read or depose a leader, and the responses of group 0 measure the round-trip time.
  */
 import type { GroupId, NodeId } from "@kqueuey/base";
 import type { RaftMessage } from "@kqueuey/raft";
 import type { Net } from "../api/ports.ts";
+import type { Pace } from "../clock/tick-intervals.ts";
 import { METADATA_GROUP } from "../layout/layout.ts";
 import { type OutgoingPacket, raftFrame } from "../wire/frame.ts";
 
@@ -38,8 +39,9 @@ interface PeerOutbox {
 export class HeartbeatCoalescer {
   readonly #heartbeatMs: number;
   readonly #deps: HeartbeatCoalescerDeps;
-  /** Undefined unless the node is quiescent. */
+  /** Undefined while the node is ticking. */
   #outboxes: Map<NodeId, PeerOutbox> | undefined;
+  #isQuiescent = false;
   #nowMs = 0;
 
   constructor(heartbeatMs: number, deps: HeartbeatCoalescerDeps) {
@@ -47,10 +49,11 @@ export class HeartbeatCoalescer {
     this.#deps = deps;
   }
 
-  /** Call it before the replicas run. When quiescence ends, it sends the packets that are still waiting. */
-  begin(nowMs: number, isQuiescent: boolean): void {
+  /** Call it before the replicas run. When the node starts ticking, it sends the packets that are still waiting. */
+  begin(nowMs: number, pace: Pace): void {
     this.#nowMs = nowMs;
-    if (isQuiescent) this.#outboxes ??= new Map();
+    this.#isQuiescent = pace === "quiescent";
+    if (pace !== "ticking") this.#outboxes ??= new Map();
     else if (this.#outboxes !== undefined) {
       for (const outbox of this.#outboxes.values()) this.#send(outbox);
       this.#outboxes = undefined;
@@ -80,11 +83,14 @@ export class HeartbeatCoalescer {
   }
 
   /** Sends the packets that cannot wait. Call it after the replicas have run. */
-  flush(): void {
-    this.#outboxes?.forEach((outbox) => {
-      if (outbox.isUrgent || this.#nowMs - outbox.heartbeatAtMs >= this.#heartbeatMs)
-        this.#send(outbox);
-    });
+  flush(hasTicked: boolean): void {
+    if (this.#outboxes === undefined) return;
+    for (const outbox of this.#outboxes.values()) {
+      const isDue = this.#isQuiescent
+        ? this.#nowMs - outbox.heartbeatAtMs >= this.#heartbeatMs
+        : hasTicked;
+      if (isDue || outbox.isUrgent) this.#send(outbox);
+    }
   }
 
   /** Discards the packets for a peer whose connection has closed, like those that were already in flight. */

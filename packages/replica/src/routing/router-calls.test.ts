@@ -109,8 +109,8 @@ describe("a call", () => {
     for (let ms = 0; ms <= 1_000; ms += 10) bench.run(ms);
     expect(scans).not.toHaveBeenCalled();
     scans.mockRestore();
-    expect(bench.router.needsTicks).toBe(false);
     bench.leader = three;
+    bench.router.observeLeaders();
     bench.run(1_010);
     expect(bench.router.nextScanMs).toBe(1_050);
     for (const ms of [1_050, 1_100]) bench.run(ms);
@@ -118,14 +118,6 @@ describe("a call", () => {
     expect(bench.router.nextScanMs).toBe(6_000);
     bench.run(6_000);
     expect(bench.replies).toMatchObject([{ code: "UNAVAILABLE" }]);
-  });
-
-  test("a call other than a receive needs ticks until its reply", () => {
-    bench.router.cancel(bench.call(RECEIVE));
-    const serial = bench.call();
-    expect(bench.router.needsTicks).toBe(true);
-    bench.respond(serial, NOT_FOUND);
-    expect(bench.router.needsTicks).toBe(false);
   });
 
   test("a node that is full of sends still forwards a renewal, up to a limit", () => {

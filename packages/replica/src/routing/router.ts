@@ -119,8 +119,6 @@ export class Router {
   /** The serial of the last call. */
   #serial: number;
   #nowMs: MonotonicMs = monotonic(0);
-  /** How many of the calls are receives. */
-  #receives = 0;
   /** The last seen leader of each group that has had a call since the last scan. */
   readonly #leaders = new Map<GroupId, NodeId | 0>();
   /** No call expires before this time. It is 0 after an event that may affect any call. */
@@ -145,11 +143,6 @@ export class Router {
   /** True if calls are waiting for a leader, for their retry delay or at the metadata barrier. */
   get hasWaitingCalls(): boolean {
     return this.#waiting.size + this.#barrier.size > 0;
-  }
-
-  /** True if a call other than a receive is in progress, whether it is this node's or a peer's. */
-  get needsTicks(): boolean {
-    return this.#calls.size > this.#receives || this.forwarded.needsTicks;
   }
 
   /** When `run` must next look for calls that have timed out or lost their leader. */
@@ -205,7 +198,6 @@ export class Router {
       mayHaveExecuted: false,
     };
     this.#calls.set(serial, call);
-    if (request.kind === "receive") this.#receives += 1;
     this.#scanDueMs = Math.min(this.#scanDueMs, call.deadlineMs);
     this.#newCalls.push(call);
     if (group === METADATA_GROUP) this.#attempt(call);
@@ -232,6 +224,7 @@ export class Router {
     const lateMs = nowMs - this.#nowMs;
     this.#nowMs = nowMs;
     this.forwarded.setTime(nowMs);
+    if (this.#newCalls.length === 0) return;
     for (const call of this.#newCalls) {
       call.waitUntilMs += lateMs;
       call.deadlineMs += lateMs;
@@ -246,15 +239,24 @@ export class Router {
     this.forwarded.run();
     this.#barrier.run(nowMs);
     if (this.#unchecked.length > 0) this.#startUnchecked();
-    for (const call of this.#waiting) {
-      if (call.state.kind === "waiting" && call.state.untilMs <= nowMs) this.#attempt(call);
-    }
-    for (const group of this.#leaders.keys()) this.#observeLeader(group);
+    if (this.#waiting.size > 0) this.#retryDueCalls(nowMs);
     if (nowMs < this.#nextCheckMs) return;
     this.#nextCheckMs = nowMs + SCAN_INTERVAL_MS;
+    this.observeLeaders();
     for (const group of this.#leaders.keys())
       if (this.#deps.isStopped?.(group) || this.#deps.isCutOffFrom?.(group)) this.#scanDueMs = 0;
     if (nowMs >= this.#scanDueMs) this.#scan(nowMs);
+  }
+
+  #retryDueCalls(nowMs: MonotonicMs): void {
+    for (const call of this.#waiting) {
+      if (call.state.kind === "waiting" && call.state.untilMs <= nowMs) this.#attempt(call);
+    }
+  }
+
+  /** Makes a scan due if a group with recent calls has another leader. Call it after a peer has reported its groups. */
+  observeLeaders(): void {
+    for (const group of this.#leaders.keys()) this.#observeLeader(group);
   }
 
   /** Returns a group's leader, and makes a scan due if the leader has changed. */
@@ -313,6 +315,7 @@ export class Router {
 
   /** Retries all waiting calls immediately, because there may be a new leader. */
   leaderChanged(): void {
+    this.observeLeaders();
     for (const call of this.#waiting) call.state = { kind: "waiting", untilMs: 0 };
   }
 
@@ -518,7 +521,7 @@ export class Router {
   }
 
   #forget(call: Call): void {
-    if (this.#calls.delete(call.serial) && call.request.kind === "receive") this.#receives -= 1;
+    this.#calls.delete(call.serial);
     this.#waiting.delete(call);
   }
 }

@@ -231,6 +231,7 @@ export class SimCluster {
       events: this.#eventsOf(node),
       createEngine: this.createEngine,
       sleeps: this.#options.sleeps === true,
+      checksScheduling: this.#observers.length > 0,
       stepped: () => this.#notifyStepped(node),
       reachedCrashPoint: (kind) => {
         if (node.process === process) this.crash(id, kind);

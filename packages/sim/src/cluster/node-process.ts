@@ -22,10 +22,13 @@ import { CALENDAR } from "./calendar.ts";
 import type { NodeClocks } from "./clocks.ts";
 import type { Receiver, SimNetwork } from "./network.ts";
 import type { OverwritingPool } from "./overwriting-pool.ts";
+import { checkSkippedWork, recordDirectCalls } from "./skipped-work.ts";
 import { TOPIC_PORTS } from "./topic-ports.ts";
 
 /** The interval at which an engine that does not sleep is run with the current time, in ms. */
 const TICK_MS = 10;
+/** A pending timer is postponed by at least this much or not at all, as in the server. */
+const POSTPONEMENT_MS_MIN = 20;
 
 /** The environment of a process. */
 export interface ProcessHost {
@@ -41,6 +44,8 @@ export interface ProcessHost {
   readonly ports?: Partial<EnginePorts> | undefined;
   /** If true, the engine runs only when it is woken or has slept for as long as it asked, as in a server. */
   readonly sleeps: boolean;
+  /** Whether to look for skipped work after each run. See skipped-work.ts. */
+  readonly checksScheduling: boolean;
   readonly createEngine: (...args: ConstructorParameters<typeof NodeEngine>) => NodeEngine;
   /** Called after each step of the engine. */
   stepped(): void;
@@ -319,17 +324,24 @@ export class NodeProcess {
   }
 
   #run(now: Readings): void {
-    this.#runGuarded(() => this.engine.run(now.ms, now.wallMs));
+    const { checksScheduling } = this.#host;
+    this.#runGuarded(() => {
+      if (checksScheduling) recordDirectCalls(this.engine);
+      this.engine.run(now.ms, now.wallMs);
+      const isWaiting = !this.#scheduled && this.#state.kind === "running";
+      if (checksScheduling && isWaiting) checkSkippedWork(this.engine);
+    });
     if (this.#state.kind === "ended") return;
     if (this.#host.sleeps) this.#setTimer(Math.ceil(this.engine.sleepMs()));
     this.#host.stepped();
   }
 
-  /** Like the server, it keeps the pending timer of a busy engine, and adds 1 ms in case the node's clock is slow. */
+  /** Like the server, it keeps a timer that is a little early, and adds 1 ms in case the node's clock is slow. */
   #setTimer(sleepMs: number): void {
     const { world } = this.#host;
     const dueMs = world.nowMs + sleepMs + 1;
-    if (this.#dueMs > world.nowMs && this.#dueMs <= dueMs && sleepMs <= TICK_MS) return;
+    const earlyMs = dueMs - this.#dueMs;
+    if (this.#dueMs > world.nowMs && earlyMs >= 0 && earlyMs < POSTPONEMENT_MS_MIN) return;
     this.#dueMs = dueMs;
     world.schedule(sleepMs + 1, () => {
       if (this.#dueMs === dueMs) this.#wake();

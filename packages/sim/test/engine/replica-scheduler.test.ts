@@ -17,6 +17,7 @@ import {
 import { encoded, IDLE_AFTER_MS, SLEEP_MS_MAX, TICK_EVERY_MS } from "@kqueuey/replica/testing";
 import { expect, test, vi } from "vitest";
 import { GROUP, receiveOf, sendOf, WITH_GROUPS } from "../../../replica/test/engine-inputs.ts";
+import { checkSkippedWork } from "../../src/cluster/skipped-work.ts";
 import { ScriptedCluster } from "../harness/scripted-cluster.ts";
 import type { ScriptedNode } from "../harness/scripted-node.ts";
 
@@ -165,6 +166,71 @@ test("nodes sleep between the sends of a light load", () => {
     const times = new Set(mock.calls.map(([nowMs]) => nowMs));
     expect(times.size).toBeLessThan(4_000 / TICK_EVERY_MS / 3);
   }
+});
+
+/** Sends a job to the group {@link IDLE} every 20 ms. */
+function passUnderLightLoad(
+  { cluster, idleQueue }: LoadedCluster,
+  leader: ScriptedNode,
+  ms: number,
+) {
+  for (let passedMs = 0; passedMs < ms; passedMs += 20) {
+    leader.engine.call(IDLE, sendOf(idleQueue), () => undefined);
+    cluster.pass(20);
+  }
+}
+
+test("under a light load, a node ticks rarely and runs only the replica that has work", () => {
+  const it = new LoadedCluster({ sleeps: true });
+  const leader = it.leaderOf(IDLE);
+  it.cluster.pass(2_000);
+  const spiesOf = (group: GroupId) => {
+    const replica = replicaOf(leader, group);
+    return { ticks: vi.spyOn(replica, "tick").mock, runs: vi.spyOn(replica, "run").mock };
+  };
+  const [used, unused] = [spiesOf(IDLE), spiesOf(BUSY)];
+  passUnderLightLoad(it, leader, 4_000);
+  expect(used.ticks.calls.length).toBeLessThan((2 * 4_000) / SLEEP_MS_MAX);
+  expect(unused.runs.calls.length).toBeLessThan(used.runs.calls.length / 3);
+});
+
+test("a slow disk at both followers causes no election under a light load", () => {
+  const it = new LoadedCluster({ sleeps: true });
+  const leader = it.leaderOf(IDLE);
+  const { term } = replicaOf(leader, IDLE).role;
+  for (const { disk } of it.cluster.nodes.filter((node) => node !== leader))
+    Object.assign(disk.faults, { syncLatencyMs: { from: 3_000, to: 3_000 } });
+  const { appliedIndex } = replicaOf(leader, IDLE).machine;
+  passUnderLightLoad(it, leader, 2_500);
+  expect(replicaOf(leader, IDLE).machine.appliedIndex).toBe(appliedIndex);
+  expect(replicaOf(leader, IDLE).role).toMatchObject({ role: "leader", term });
+});
+
+test("a slow disk gets no confirming write between two sends that follow each other", () => {
+  const it = new LoadedCluster({ sleeps: true });
+  const { cluster } = it;
+  const leader = it.leaderOf(IDLE);
+  cluster.pass(2_000);
+  for (const { disk } of cluster.nodes)
+    Object.assign(disk.faults, { syncLatencyMs: { from: 60, to: 60 } });
+  const before = cluster.nodes.map(({ engine }) => engine.log.syncs);
+  for (let sends = 0; sends < 20; sends++) cluster.call(leader, sendOf(it.idleQueue), IDLE);
+  const syncs = cluster.nodes.map(({ engine }, at) => engine.log.syncs - (before[at] ?? 0));
+  expect(Math.max(...syncs)).toBeLessThanOrEqual(22);
+});
+
+test("the simulator finds an input that the engine has overlooked", () => {
+  const it = new LoadedCluster({ sleeps: true });
+  const { engine } = it.leaderOf(IDLE);
+  const replica = replicaOf(it.leaderOf(IDLE), IDLE);
+  expect(() => checkSkippedWork(engine)).not.toThrow();
+  replica.schedule.dueMs += 1_000;
+  expect(() => checkSkippedWork(engine)).toThrow("skipped a deadline");
+  replica.submit(
+    { reply: () => undefined, cancelled: false, origin: 0, receive: 0 },
+    sendOf(it.idleQueue),
+  );
+  expect(() => checkSkippedWork(engine)).toThrow("skipped an open entry");
 });
 
 test("a node that sleeps between calls ends polls and leases on time", () => {

@@ -121,19 +121,26 @@ export interface NodeStorage {
   readonly diskChanges: number;
   /** Whether any group has work in progress that advances with each tick. */
   readonly hasBackgroundWork: boolean;
+  /** Whether the disk is short of space, or the log grows so fast that ticks must follow at their shortest interval. */
+  readonly needsTicks: boolean;
   /** See `Wal.confirmDueMs`. */
   readonly confirmDueMs: number;
   walStats(): WalStats;
   scrubStats(): ScrubStats;
   readonly erasure: ErasureStats;
-  /** Drives all timers and background work. Call it every 10 to 50 ms. Offline tools omit `node`, and erase nothing. */
+  /** Drives all timers and background work. Call it every 10 to 100 ms. Offline tools omit `node`, and erase nothing. */
   tick(nowMs: MonotonicMs, node?: ErasureContext): void;
+  /** See `Wal.advance`. */
+  advance(nowMs: MonotonicMs): void;
   /**
    * Finishes the accepted writes, then closes every file. Later requests fail with `closed`. After completion the
    * directory is no longer modified, and another process may open it.
    */
   close(done: StoreDone<undefined>): void;
 }
+
+/** Ticks allocate segments and measure the free space, so the log must not grow by much more between two of them. */
+const BYTES_PER_TICK = 256 * 1024;
 
 /** State that is passed between the steps of opening. */
 interface Opening {
@@ -501,6 +508,11 @@ class OpenStorage implements NodeStorage {
     return this.#scrubber.isRunning || this.eraser.isRunning;
   }
 
+  get needsTicks(): boolean {
+    const wal = this.#wal;
+    return wal.bytesSinceTick >= BYTES_PER_TICK || wal.isFull || this.room !== undefined;
+  }
+
   get confirmDueMs(): number {
     return this.#wal.confirmDueMs;
   }
@@ -519,6 +531,10 @@ class OpenStorage implements NodeStorage {
 
   get erasure(): ErasureStats {
     return { ...this.eraser.stats };
+  }
+
+  advance(nowMs: MonotonicMs): void {
+    if (!this.#lifecycle.isClosed) this.#wal.advance(nowMs);
   }
 
   tick(nowMs: MonotonicMs, node?: ErasureContext): void {

@@ -214,8 +214,10 @@ export interface SegmentRange extends SegmentPosition {
 export interface Wal {
   /** Queues an append. If it is accepted, `done` is called once, asynchronously and in append order. */
   append(group: GroupId, request: WalAppend, done: WalDone<WalAppended>): WalAdmission;
-  /** Confirms the last write of an idle WAL and retries allocation on a full disk. Call it every 10 to 50 ms. */
+  /** Confirms the last write of an idle WAL and retries allocation on a full disk. Call it every 10 to 100 ms. */
   tick(nowMs: MonotonicMs): void;
+  /** Advances the clock between ticks, and confirms the last write group if that is due. */
+  advance(nowMs: MonotonicMs): void;
 
   /** Reads bytes that were reported durable, pinning the segment meanwhile. The segment must not be reclaimed. */
   read(range: SegmentRange, done: WalDone<Uint8Array>): void;
@@ -262,8 +264,10 @@ export interface Wal {
   compacted(group: GroupId): LogPoint;
   /** Whether the disk is too full for another segment. Cheap enough for every loop iteration, unlike `stats`. */
   readonly isFull: boolean;
-  /** When `tick` will confirm the last write group, or infinity if that is not needed. */
+  /** When the last write group must be confirmed, or infinity if that is not needed or a write is in flight. */
   readonly confirmDueMs: number;
+  /** The bytes that have become durable since the last `tick`. */
+  readonly bytesSinceTick: number;
   /**
    * Bytes of entries that are guaranteed to fit, after the queued appends, without allocating a segment. A few blocks
    * are set aside for votes and a snapshot marker; the result is negative once those are in use.

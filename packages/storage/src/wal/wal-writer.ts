@@ -27,9 +27,9 @@ import { BLOCK_BYTES } from "./format.ts";
 import { type GroupLog, LOG_START } from "./group-log.ts";
 import type { GroupLogs } from "./group-logs.ts";
 import { PendingAppend } from "./pending-append.ts";
-import { encodeDetached, encodeSealed } from "./records.ts";
 import { SegmentAllocator } from "./segment-allocator.ts";
 import { rewrite, SegmentFiles } from "./segment-files.ts";
+import { buildHead } from "./segment-head.ts";
 import { buildDetaches, buildReclaims } from "./segment-release.ts";
 import { Segment, type SegmentTable, segmentPath } from "./segments.ts";
 import type {
@@ -109,10 +109,13 @@ export class WalWriter implements Wal {
   #queuedBytes = 0;
   #nowMs: MonotonicMs = monotonic(0);
   #durableAtMs: MonotonicMs = monotonic(0);
+  /** True if a write has ended since the last `advance`, so that `durableAtMs` may be the time of its start. */
+  #hasWriteEnded = false;
   #writingSinceMs: MonotonicMs | undefined;
   #groupsWritten = 0;
   #dataBytesWritten = 0;
   #bytesWritten = 0;
+  #bytesAtTick = 0;
   #syncs = 0;
 
   constructor(deps: WalDeps, config: WalConfig, start: WalStart) {
@@ -159,11 +162,24 @@ export class WalWriter implements Wal {
   }
 
   get confirmDueMs(): number {
-    return this.#unconfirmed ? this.#durableAtMs + this.#config.idleMs : Number.POSITIVE_INFINITY;
+    const isDue = this.#unconfirmed && this.#phase === "idle";
+    return isDue ? this.#durableAtMs + this.#config.idleMs : Infinity;
+  }
+
+  get bytesSinceTick(): number {
+    return this.#bytesWritten - this.#bytesAtTick;
+  }
+
+  advance(nowMs: MonotonicMs): void {
+    this.#nowMs = nowMs;
+    if (this.#hasWriteEnded) this.#durableAtMs = nowMs;
+    this.#hasWriteEnded = false;
+    if (nowMs >= this.confirmDueMs) this.tick(nowMs);
   }
 
   tick(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
+    this.#bytesAtTick = this.#bytesWritten;
     if (this.#state.kind === "failed" || this.#state.kind === "closed") return;
     const idle = this.#phase === "idle" && this.#queue.size === 0;
     const isQuiet = idle && nowMs - this.#durableAtMs >= this.#config.idleMs;
@@ -361,7 +377,7 @@ export class WalWriter implements Wal {
     }
     const left = active.segment.bytes - active.position;
     this.#builder.begin(left);
-    if (active.position === 0) this.#buildHead();
+    if (active.position === 0) buildHead(this.#builder, this.#logs, this.#segments);
     const reclaimed = buildReclaims(this.#builder, this.#logs, this.#reclaims);
     // With no segment ready, keep the last block for a reclaim record, or no segment could ever be freed.
     if (this.#allocator.ready === 0) this.#builder.bound(left - BLOCK_BYTES);
@@ -413,19 +429,6 @@ export class WalWriter implements Wal {
     sealed.segment.state = "sealed";
     // The segment is durable, so a failed close loses nothing.
     this.#deps.disk.close(sealed.file, () => undefined);
-  }
-
-  /** Adds the records of a segment head, which make the older segments' metadata redundant. */
-  #buildHead(): void {
-    const record = this.#record;
-    for (const segment of this.#segments.values()) {
-      if (segment.state === "active") continue;
-      record((into) => encodeSealed(into, segment.id, segment.lastGroup));
-      if (segment.isDetached) record((into) => encodeDetached(into, segment.id, segment));
-    }
-    const [oldest] = this.#segments.values();
-    this.#logs.repeat(oldest?.id ?? 0, record);
-    assert(this.#builder.hasSpace(0), "the state of all groups fits a segment");
   }
 
   /** Moves as many queued appends as fit into the write group. */
@@ -511,6 +514,7 @@ export class WalWriter implements Wal {
     this.#dataBytesWritten += group.dataBytes;
     this.#unconfirmed = group.records > 0;
     this.#durableAtMs = this.#nowMs;
+    this.#hasWriteEnded = true;
     this.#writingSinceMs = undefined;
     this.#inFlight = undefined;
     this.#phase = "delivering";

@@ -97,8 +97,8 @@ export class MemoryMeter {
     this.#unswept = this.#queues.size;
   }
 
-  /** Measures a bounded number of queues. */
-  update(): this {
+  /** Measures a bounded number of queues. A sweep takes at least `sweepUpdates` updates. */
+  update(sweepUpdates = 1): this {
     const core = this.#core;
     core.unmeasured ??= allQueueIds(core);
     const { unmeasured } = core;
@@ -112,7 +112,8 @@ export class MemoryMeter {
       if (this.#measure(id)) unmeasured.add(id);
     }
     this.#steps = 0;
-    while (this.#steps < SWEPT_MAX && this.#unswept > 0) {
+    const sweptMax = Math.min(SWEPT_MAX, this.#queues.size / sweepUpdates);
+    while (this.#steps < sweptMax && this.#unswept > 0) {
       const id = this.#nextOfSweep();
       if (id !== undefined && this.#measure(id)) unmeasured.add(id);
       this.#unswept -= 1;
