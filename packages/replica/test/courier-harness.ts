@@ -152,6 +152,7 @@ export class TestGroup extends Log {
       duplicates: new DroppedDuplicates(),
       group: this.id,
       holdsMovesTo: () => false,
+      admittedBytesMax: () => Number.POSITIVE_INFINITY,
       bodyStatuses: () => statusOf,
       failed: () => undefined,
       node: {

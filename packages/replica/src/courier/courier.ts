@@ -84,6 +84,8 @@ export interface CourierDeps
   clusterNow(): number;
   /** Returns true if a move task to this queue would take the memory or disk space of other queues. */
   holdsMovesTo(queue: number): boolean;
+  /** Returns the size of the largest shipment that full disks are sure to admit in the end. */
+  admittedBytesMax(): number;
   /** Returns a function that tells which bodies are lost now. */
   bodyStatuses(): (ref: BodyRef) => BodyStatus;
   failed(failure: StoreFailure): void;
@@ -325,6 +327,7 @@ export class Courier implements LeaderTask {
       messages: (lane: Lane) => transfers.messages(lane, 0, this.arrivals.countIn(lane)),
     };
     const { messages: planned, discarded } = planShipment(waiting, lanes, {
+      bytesMax: Math.min(SHIPMENT_BYTES_MAX, this.#deps.admittedBytesMax()),
       turn: number,
       statusOf,
       goesElsewhere: (message) => this.#addresses.offerOf(group, message) === "omitted",

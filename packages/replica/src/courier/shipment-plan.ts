@@ -37,6 +37,7 @@ export function planShipment(
   lanes: readonly Lane[],
   options: {
     readonly turn: number;
+    readonly bytesMax: number;
     readonly statusOf: StatusOf;
     /** Returns true if a message must go to a partition in another group. All messages of a FIFO group agree. */
     goesElsewhere?(message: OutboxMessage): boolean;
@@ -64,7 +65,7 @@ export function planShipment(
       if (status === "discarded") discarded.push(message);
       if (heldBack.holds(message, status !== "intact")) continue;
       bytes += message.bytes;
-      if (bytes > SHIPMENT_BYTES_MAX && messages.length > 0) return plan;
+      if (bytes > options.bytesMax && messages.length > 0) return plan;
       if (messages.push(message) === SHIPMENT_MESSAGES_MAX) return plan;
     }
   }

@@ -101,6 +101,12 @@ export class DiskGuard {
     return this.#deps.space.isAmple && this.#deps.disks.acceptsSends;
   }
 
+  /** A shipment cannot be split once it is logged, so it must fit between two floors, also with very small segments. */
+  get transferBytesMax(): number {
+    const segmentBytes = this.#deps.space.ownRoom?.segmentBytes ?? Number.POSITIVE_INFINITY;
+    return (FLOOR.growing - FLOOR.neutral) * segmentBytes;
+  }
+
   /** Returns the error for a command that there is no room for, or undefined if it may be proposed. */
   check(storing: StoringCommand): Failure | undefined {
     const { kind, queueId: id, command } = storing;
