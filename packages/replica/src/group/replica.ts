@@ -285,14 +285,14 @@ export class Replica {
     return this.#clock.now(nowMs);
   }
 
-  /** Returns when this replica needs a tick, which is soon during elections and work without a deadline. */
-  nextTickMs(): number {
+  /** Returns when this replica must next run, which is soon during elections and work without a deadline. */
+  nextDeadlineMs(): number {
     const { schedule } = this;
-    if (this.#role.leader === 0 || (schedule.isInUse(this.#nowMs) && this.#needsTicks()))
-      return schedule.tickFor(0);
-    const timerMs = Math.min(this.#raft.nextTimerMs, this.pollDeadlineMs);
-    const workMs = this.isLeader ? this.#nowMs + this.untilWorkMs() : timerMs;
-    return schedule.tickFor(Math.min(timerMs, workMs));
+    const isUrgent =
+      this.#role.leader === 0 || (schedule.isInUse(this.#nowMs) && this.#needsTicks());
+    const timerMs = isUrgent ? 0 : Math.min(this.#raft.nextTimerMs, this.pollDeadlineMs);
+    const tickMs = Math.max(timerMs, schedule.earliestTickMs);
+    return this.isLeader ? Math.min(tickMs, this.#nowMs + this.untilWorkMs()) : tickMs;
   }
 
   /** No long poll for messages ends before this time. */
@@ -483,7 +483,7 @@ export class Replica {
       const applied = this.#applySome();
       if (!had && !applied) {
         this.#snapshots.checkpointIfDue(nowMs);
-        this.schedule.dueMs = this.nextTickMs();
+        this.schedule.dueMs = this.nextDeadlineMs();
         return (
           this.machine.archiveIfDue(this.#clock.now(nowMs)) ||
           this.#leadership?.admission.isDue === true

@@ -9,7 +9,7 @@ import { IDLE_AFTER_MS, TICK_EVERY_MS } from "../clock/tick-intervals.ts";
 export class RunSchedule {
   /** True if an event since the last run may have left work for the next one. */
   hasInput = true;
-  /** When the replica must be ticked, unless the node ticks before that. */
+  /** When the replica must run even without an input. */
   dueMs = 0;
   /** When the replica last had a write, a commit, a new role, a snapshot or a request other than an empty poll. */
   activeAtMs: MonotonicMs;
@@ -25,8 +25,8 @@ export class RunSchedule {
     return nowMs - Math.max(this.activeAtMs, this.polledAtMs) < IDLE_AFTER_MS;
   }
 
-  /** Returns the time of the tick that serves a deadline. Two ticks are at least `TICK_EVERY_MS` apart. */
-  tickFor(deadlineMs: number): number {
-    return Math.max(deadlineMs, this.tickedAtMs + TICK_EVERY_MS);
+  /** Two ticks are at least `TICK_EVERY_MS` apart. A deadline between them causes a run without a tick. */
+  get earliestTickMs(): number {
+    return this.tickedAtMs + TICK_EVERY_MS;
   }
 }

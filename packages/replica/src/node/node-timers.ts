@@ -99,10 +99,16 @@ export class NodeTimers {
 
   /** Fires the timers that are due. */
   run(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
-    const { idle, replicas } = this.#deps;
+    const { idle, replicas, startup } = this.#deps;
     const { pace } = idle;
+    const { storage } = startup;
+    storage?.setTime(nowMs);
     const sinceMs = nowMs - this.#tickedAtMs;
-    if (sinceMs < TICK_EVERY_MS || (pace === "steady" && !this.#isSteadyTickDue(sinceMs))) return;
+    if (pace === "steady" && !this.#isSteadyTickDue(sinceMs)) {
+      if (storage !== undefined && nowMs >= storage.confirmDueMs) storage.tick(nowMs);
+      return;
+    }
+    if (sinceMs < TICK_EVERY_MS) return;
     const isQuiescent = pace === "quiescent";
     if (isQuiescent && nowMs < this.#nextRaftTickMs) return;
     this.#nextRaftTickMs = nowMs + TICK_EVERY_MS;

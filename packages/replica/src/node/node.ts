@@ -273,7 +273,6 @@ export class NodeEngine {
     for (const task of tasks) task();
     this.#peers.links.run(nowMs);
     this.#replicas.followEras(this.#startup.storage?.boot);
-    this.#startup.storage?.advance(nowMs);
     this.#timers.run(nowMs, wallMs);
     this.#responseBudget.tick(nowMs);
     this.partitions.run(nowMs);

@@ -62,9 +62,12 @@ export class ReplicaScheduler {
     if (isQuiescent && !this.hasTicked) return this.#runQuiescent(nowMs, wallMs);
     for (const replica of this.#replicas.values()) {
       const { schedule } = replica;
-      if (nowMs >= schedule.dueMs && nowMs > schedule.tickedAtMs) replica.tick(nowMs, wallMs);
+      if (nowMs >= schedule.dueMs) {
+        if (nowMs >= schedule.earliestTickMs) replica.tick(nowMs, wallMs);
+        else replica.recordInput();
+      }
       // The node's timers call Raft directly, for example to transfer leadership.
-      const isDue = schedule.hasInput || (this.hasTicked && replica.raft.hasReady());
+      const isDue = schedule.hasInput || (this.hasTicked && wasRaftCalled(replica));
       if (isDue && replica.run(nowMs, wallMs)) replica.recordInput();
     }
     this.hasTicked = false;
@@ -95,6 +98,11 @@ export class ReplicaScheduler {
     for (const replica of this.#replicas.values()) if (isBusy(replica, nowMs)) return true;
     return false;
   }
+}
+
+/** Returns true if Raft has output or an earlier timer, although its replica has had no input. */
+export function wasRaftCalled({ raft, schedule }: Replica): boolean {
+  return raft.hasReady() || Math.max(raft.nextTimerMs, schedule.earliestTickMs) < schedule.dueMs;
 }
 
 function isBusy(replica: Replica, nowMs: MonotonicMs): boolean {

@@ -4,15 +4,14 @@
  * a violation, so the simulator looks for such work after every run that does not ask for another one.
  */
 import { assert } from "@kqueuey/base";
-import type { NodeEngine, Replica } from "@kqueuey/replica";
-import { TICK_EVERY_MS } from "@kqueuey/replica/testing";
+import { type NodeEngine, type Replica, wasRaftCalled } from "@kqueuey/replica";
 
-/** The wall clock may drift this far from the node's clock, in either direction, before the engine looks again. */
-const DEADLINE_TOLERANCE_MS = 2 * TICK_EVERY_MS;
+/** The wall clock may drift 10 ms from the node's clock, in either direction, before the engine looks again. */
+const DEADLINE_TOLERANCE_MS = 20;
 
 /** Faults and tests call Raft between two runs. The server uses `engine.schedule`, which counts as an input. */
 export function recordDirectCalls(engine: NodeEngine): void {
-  for (const replica of engine.replicas()) if (replica.raft.hasReady()) replica.recordInput();
+  for (const replica of engine.replicas()) if (wasRaftCalled(replica)) replica.recordInput();
 }
 
 /** Fails an assertion if a replica that the engine will skip has work, or a deadline that the engine does not know. */
@@ -29,5 +28,5 @@ export function checkSkippedWork(engine: NodeEngine): void {
 function unscheduledWorkOf(replica: Replica): string | undefined {
   const { hasInput, dueMs } = replica.schedule;
   if (hasInput) return "an input";
-  return dueMs > replica.nextTickMs() + DEADLINE_TOLERANCE_MS ? "a deadline" : undefined;
+  return dueMs > replica.nextDeadlineMs() + DEADLINE_TOLERANCE_MS ? "a deadline" : undefined;
 }

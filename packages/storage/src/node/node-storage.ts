@@ -130,8 +130,8 @@ export interface NodeStorage {
   readonly erasure: ErasureStats;
   /** Drives all timers and background work. Call it every 10 to 100 ms. Offline tools omit `node`, and erase nothing. */
   tick(nowMs: MonotonicMs, node?: ErasureContext): void;
-  /** See `Wal.advance`. */
-  advance(nowMs: MonotonicMs): void;
+  /** See `Wal.setTime`. */
+  setTime(nowMs: MonotonicMs): void;
   /**
    * Finishes the accepted writes, then closes every file. Later requests fail with `closed`. After completion the
    * directory is no longer modified, and another process may open it.
@@ -533,8 +533,8 @@ class OpenStorage implements NodeStorage {
     return { ...this.eraser.stats };
   }
 
-  advance(nowMs: MonotonicMs): void {
-    if (!this.#lifecycle.isClosed) this.#wal.advance(nowMs);
+  setTime(nowMs: MonotonicMs): void {
+    this.#wal.setTime(nowMs);
   }
 
   tick(nowMs: MonotonicMs, node?: ErasureContext): void {

@@ -92,7 +92,7 @@ function unused(): never {
 }
 
 const UNUSED: Wal = {
-  ...{ confirmDueMs: Number.POSITIVE_INFINITY, bytesSinceTick: 0, advance: unused },
+  ...{ confirmDueMs: Number.POSITIVE_INFINITY, bytesSinceTick: 0, setTime: unused },
   ...{ append: unused, tick: unused, read: unused, repair: unused, pin: unused, unpin: unused },
   ...{ has: unused, segments: unused, cover: unused, coveredSegments: unused, reclaim: unused },
   ...{

@@ -216,8 +216,8 @@ export interface Wal {
   append(group: GroupId, request: WalAppend, done: WalDone<WalAppended>): WalAdmission;
   /** Confirms the last write of an idle WAL and retries allocation on a full disk. Call it every 10 to 100 ms. */
   tick(nowMs: MonotonicMs): void;
-  /** Advances the clock between ticks, and confirms the last write group if that is due. */
-  advance(nowMs: MonotonicMs): void;
+  /** Advances the clock between ticks, so that an idle period counts from the end of the last append. */
+  setTime(nowMs: MonotonicMs): void;
 
   /** Reads bytes that were reported durable, pinning the segment meanwhile. The segment must not be reclaimed. */
   read(range: SegmentRange, done: WalDone<Uint8Array>): void;
@@ -264,7 +264,7 @@ export interface Wal {
   compacted(group: GroupId): LogPoint;
   /** Whether the disk is too full for another segment. Cheap enough for every loop iteration, unlike `stats`. */
   readonly isFull: boolean;
-  /** When the last write group must be confirmed, or infinity if that is not needed or a write is in flight. */
+  /** When `tick` must confirm the last write group, or infinity if that is not needed or a write is in flight. */
   readonly confirmDueMs: number;
   /** The bytes that have become durable since the last `tick`. */
   readonly bytesSinceTick: number;

@@ -109,7 +109,7 @@ export class WalWriter implements Wal {
   #queuedBytes = 0;
   #nowMs: MonotonicMs = monotonic(0);
   #durableAtMs: MonotonicMs = monotonic(0);
-  /** True if a write has ended since the last `advance`, so that `durableAtMs` may be the time of its start. */
+  /** True if an append has ended since the last `setTime`, so that `durableAtMs` may be the time of its start. */
   #hasWriteEnded = false;
   #writingSinceMs: MonotonicMs | undefined;
   #groupsWritten = 0;
@@ -170,11 +170,10 @@ export class WalWriter implements Wal {
     return this.#bytesWritten - this.#bytesAtTick;
   }
 
-  advance(nowMs: MonotonicMs): void {
+  setTime(nowMs: MonotonicMs): void {
     this.#nowMs = nowMs;
     if (this.#hasWriteEnded) this.#durableAtMs = nowMs;
     this.#hasWriteEnded = false;
-    if (nowMs >= this.confirmDueMs) this.tick(nowMs);
   }
 
   tick(nowMs: MonotonicMs): void {
@@ -514,7 +513,7 @@ export class WalWriter implements Wal {
     this.#dataBytesWritten += group.dataBytes;
     this.#unconfirmed = group.records > 0;
     this.#durableAtMs = this.#nowMs;
-    this.#hasWriteEnded = true;
+    this.#hasWriteEnded = group.completed.length > 0;
     this.#writingSinceMs = undefined;
     this.#inFlight = undefined;
     this.#phase = "delivering";
