@@ -85,8 +85,17 @@ test("a leader that sent a snapshot keeps the snapshot's message bodies for a mi
   cluster.world.runFor(10_000);
   fixture.purge();
   cluster.world.runFor(30_000);
-  const keeping = cluster.ids.filter((_, at) => (logSegments(fixture)[at] ?? 0) > SEGMENTS_EMPTY);
-  expect(keeping).toEqual([leader]);
+  // The bodies are in the log, or in body segments if a compaction has moved them before the snapshot.
+  const keeping = () =>
+    cluster.ids.filter((id, at) => {
+      const hasBodySegment = cluster
+        .disk(id)
+        .files()
+        .some(({ path }) => path.includes("/bodies-"));
+      // The node that installed the snapshot keeps its body segment until its next checkpoint.
+      return (hasBodySegment && id !== late) || (logSegments(fixture)[at] ?? 0) > SEGMENTS_EMPTY;
+    });
+  expect(keeping()).toEqual([leader]);
   cluster.world.runFor(30_000);
-  expect(Math.max(...logSegments(fixture))).toBeLessThanOrEqual(SEGMENTS_EMPTY);
+  expect(keeping()).toEqual([]);
 });

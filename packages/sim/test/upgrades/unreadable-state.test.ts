@@ -29,5 +29,6 @@ test("a node that cannot decode an intact checkpoint exits and leaves it unchang
   expect(reasons.length).toBe(6);
   for (const reason of reasons) expect(reason).toContain("nothing was changed");
   cluster.startAll();
+  expect(world.runUntil(() => cluster.leadingReplica()?.isServing === true, 30_000)).toBe(true);
   expect(sends.messageCountOn(cluster.awaitLeader(30_000))).toBe(sends.acknowledged);
 });
