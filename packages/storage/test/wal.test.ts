@@ -404,6 +404,26 @@ describe("the WAL on a full disk", () => {
     }
   });
 
+  test("votes on a full disk leave room for the marker of a snapshot, which frees the segments", () => {
+    const fixture = openedFixture({ segmentBytes: 4 * SEGMENT_BYTES });
+    fixture.fill(1, 31);
+    fixture.tick(0);
+    fixture.disk.spaceBytes = 0;
+    const vote = (number: number): boolean => {
+      const pending = fixture.begin({ hardState: { ...HARD_STATE, term: term(number) } });
+      fixture.disk.run();
+      return pending.result !== undefined;
+    };
+    let votes = 0;
+    while (votes < 1_000 && vote(votes + 5)) votes += 1;
+    expect(votes).toBeLessThan(1_000);
+    const snapshotMarker = { index: logIndex(40), term: term(4), directory: "groups/3/gen-2" };
+    fixture.append({ snapshotMarker });
+    for (const segment of fixture.wal.coveredSegments()) fixture.wal.reclaim(segment);
+    fixture.disk.run();
+    expect(fixture.wal.stats().space).toBe("ample");
+  });
+
   test("a WAL reopened on a full disk confirms its last write once there is space", () => {
     const fixture = openedFixture();
     fixture.fill(1, 7);

@@ -59,6 +59,11 @@ export class PendingAppend {
     return this.#request.drop === true;
   }
 
+  /** True if the append makes all earlier entries of its group redundant. */
+  get replacesLog(): boolean {
+    return this.drops || this.#request.snapshotMarker !== undefined;
+  }
+
   get prefaced(): boolean {
     return this.#prefaced;
   }

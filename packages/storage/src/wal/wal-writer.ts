@@ -27,6 +27,7 @@ import { BLOCK_BYTES } from "./format.ts";
 import { type GroupLog, LOG_START } from "./group-log.ts";
 import type { GroupLogs } from "./group-logs.ts";
 import { PendingAppend } from "./pending-append.ts";
+import { keptBytes, reservedBytes } from "./reserved-blocks.ts";
 import { SegmentAllocator } from "./segment-allocator.ts";
 import { rewrite, SegmentFiles } from "./segment-files.ts";
 import { buildHead } from "./segment-head.ts";
@@ -72,8 +73,6 @@ interface InFlight {
 
 /** Maximum number of queued appends, however small they are. */
 const QUEUE_MAX = 65_536;
-/** Excluded from `headroomBytes`: enough for dozens of elections and restarts, but at most a quarter of a segment. */
-const RESERVED_BYTES = 256 * BLOCK_BYTES;
 
 /** The implementation of `Wal`. */
 export class WalWriter implements Wal {
@@ -294,10 +293,9 @@ export class WalWriter implements Wal {
     const left = active === undefined ? 0 : active.segment.bytes - active.position;
     // A record that does not fit wastes the rest of a segment, so count only one segment.
     const hasNext = this.#allocator.ready > 0 || this.#phase === "switching";
-    const reserved = Math.min(RESERVED_BYTES, segmentBytes / 4);
     // Each queued append may become its own write group, padded to a whole block.
     const waiting = this.#queuedBytes + (this.#queue.size + 1) * BLOCK_BYTES;
-    return (hasNext ? segmentBytes : left) - waiting - reserved;
+    return (hasNext ? segmentBytes : left) - waiting - reservedBytes(segmentBytes);
   }
 
   space(): WalSpace {
@@ -378,8 +376,7 @@ export class WalWriter implements Wal {
     this.#builder.begin(left);
     if (active.position === 0) buildHead(this.#builder, this.#logs, this.#segments);
     const reclaimed = buildReclaims(this.#builder, this.#logs, this.#reclaims);
-    // With no segment ready, keep the last block for a reclaim record, or no segment could ever be freed.
-    if (this.#allocator.ready === 0) this.#builder.bound(left - BLOCK_BYTES);
+    if (this.#allocator.ready === 0) this.#builder.bound(left - keptBytes(active, this.#queue));
     const filled = this.#buildAppends(active);
     const progress = reclaimed.length > 0 || filled.progress;
     // An empty write group that only confirms the previous write must not use that block either.
