@@ -10,6 +10,8 @@ import { RestrictedQueues } from "./restricted-queues.ts";
 
 /** The node notifies its peers at once when its available space has changed by this fraction. */
 const URGENT_CHANGE = 1 / 64;
+/** A node repeats its report at least every two seconds. A peer that is silent for this long counts as disconnected. */
+export const REPORT_EXPIRES_MS = 10_000;
 
 /** The parts of the node that {@link DiskSpace} reads. */
 export interface DiskSpaceDeps {
@@ -36,6 +38,8 @@ export class DiskSpace {
   };
   readonly #deps: DiskSpaceDeps;
   readonly #peers = new Map<NodeId, DiskRoom>();
+  /** When the report of each peer that has one expires. The next tick sets the time. */
+  readonly #expiries = new Map<NodeId, number | undefined>();
   #reportedRoom: DiskRoom | undefined;
 
   constructor(deps: DiskSpaceDeps = NO_STORAGE) {
@@ -48,6 +52,8 @@ export class DiskSpace {
     this.restricted.memory.onReport(from, report?.memory);
     if (report === undefined || report.roomBytes === AMPLE_ROOM.roomBytes) this.#peers.delete(from);
     else this.#peers.set(from, report);
+    if (report === undefined) this.#expiries.delete(from);
+    else this.#expiries.set(from, undefined);
   }
 
   /** Forgets the room of a disconnected peer, and starts the handover of its restrictions. */
@@ -55,9 +61,14 @@ export class DiskSpace {
     this.restricted.disk.onDown(peer);
     this.restricted.memory.onDown(peer);
     this.#peers.delete(peer);
+    this.#expiries.delete(peer);
   }
 
   tick(nowMs: number): void {
+    for (const [peer, expiresMs] of this.#expiries) {
+      if (expiresMs === undefined) this.#expiries.set(peer, nowMs + REPORT_EXPIRES_MS);
+      else if (nowMs >= expiresMs) this.onDown(peer);
+    }
     this.restricted.disk.tick(nowMs);
     this.restricted.memory.tick(nowMs);
   }

@@ -11,6 +11,8 @@ import {
 } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest } from "@kqueuey/replica";
 import { expect, test } from "vitest";
+import { REPORT_EXPIRES_MS } from "../../../replica/src/health/disk-space.ts";
+import { HANDOVER_MS } from "../../../replica/src/health/restricted-queues.ts";
 import {
   createOf,
   GROUP,
@@ -185,6 +187,25 @@ test("a subscriber without workers throttles its topic instead of filling the no
   expect(sent).toBeLessThan(5_000);
   const drained = cluster.drain(stalled).length;
   cluster.until(() => drained + (cluster.depths(stalled)[0] ?? 0) === sent);
+});
+
+test("a topic accepts publishes again although the leader that restricted its subscriber has fallen silent", () => {
+  const cluster = new TopicCluster({}, { limits: { ...LIMITS, memoryBytesMax: 150_000 } });
+  const group = cluster.others.find((other) => cluster.leaderOf(other) !== cluster.node);
+  const silent = cluster.leaderOf(must(group, "a group"));
+  const stalled = cluster.subscriber("stalled", { group: must(group, "a group") });
+  const isPublished = () => cluster.publish(numbered(100)).kind === "outcome";
+  for (let left = 50; left > 0 && isPublished(); left--) cluster.pass(250);
+  cluster.pass(600);
+  // After a loss of power, the peers see no end of the connection.
+  cluster.cluster.crash(silent.id, "power");
+  cluster.pass(3_000);
+  expect(isPublished()).toBe(false);
+  for (let waitedMs = 0; waitedMs < REPORT_EXPIRES_MS + HANDOVER_MS; waitedMs += 1_000) {
+    cluster.drain(stalled);
+    cluster.pass(1_000);
+  }
+  expect(isPublished()).toBe(true);
 });
 
 test("the schedule of a full queue waits until it is drained, while that of another queue continues", () => {
