@@ -61,6 +61,8 @@ export class Poll {
   readonly mayBeRetry: boolean;
   phase: "new" | "asking" | "sweeping" | "waiting" = "new";
   startedMs = 0;
+  /** When the line had last served a long poll, as of this one's start. */
+  servedBeforeMs = 0;
   /** When the wait for messages ends. */
   untilMs = 0;
   /** The partition that has the receive now. */
@@ -100,6 +102,7 @@ export class PollLine {
   readonly #workers = new WaitingWorkers();
   /** No long poll in line ends its wait before this time. */
   #nextEndMs = Number.POSITIVE_INFINITY;
+  #servedAtMs = Number.NEGATIVE_INFINITY;
   #nowMs = 0;
 
   constructor(deps: PartitionDeps, queueId: QueueId, router: PollLineDeps) {
@@ -176,6 +179,7 @@ export class PollLine {
     const sources = this.#sources;
     if (poll.startedMs === 0) {
       poll.startedMs = this.#nowMs;
+      poll.servedBeforeMs = this.#servedAtMs;
       poll.untilMs = this.#nowMs + poll.request.waitMs;
       if (sources.all.length === 0) sources.refresh();
     }
@@ -281,7 +285,8 @@ export class PollLine {
         if (source === undefined) return;
         this.#leaveLine(poll);
         this.#active.add(poll);
-        const isIdle = this.#nowMs - poll.startedMs >= SHARE_AFTER_MS;
+        this.#servedAtMs = this.#nowMs;
+        const isIdle = this.#nowMs - poll.servedBeforeMs >= SHARE_AFTER_MS;
         const isShare = isIdle && poll.request.role === "primary";
         const share = Math.max(1, Math.floor(source.expected / shares));
         this.#send(poll, source, isShare ? Math.min(share, poll.maxMessages) : undefined);

@@ -13,8 +13,8 @@ import type { QueueId } from "@kqueuey/queue";
 import type { PollRole } from "../api/engine-request.ts";
 
 /**
- * A primary poll that has waited less than this takes its full batch. Its worker is not idle, and shares would double
- * the number of calls for a busy queue.
+ * A primary poll takes its full batch until this time has passed since the queue served the last receive before it. Its
+ * worker may not be idle, and shares would double the number of calls for a busy queue.
  */
 export const SHARE_AFTER_MS = 500;
 
@@ -24,7 +24,8 @@ export interface Waiter {
   /** The number of messages requested, at least 1. */
   readonly maxMessages: number;
   readonly role?: PollRole | undefined;
-  readonly arrivedMs?: MonotonicMs;
+  /** When the queue had last served a receive, as of this one's arrival. */
+  readonly servedBeforeMs?: number;
   readonly deadlineMs: MonotonicMs;
   /** Identifies the receive. */
   readonly serial: number;
@@ -49,6 +50,8 @@ interface QueueWaiters {
 
 /** The number of stale items that the deadline heap may hold, on top of one per waiter, before it is rebuilt. */
 const HEAP_SLACK = 250;
+/** How often the queues that have served no receive recently are forgotten. */
+const FORGET_EVERY_MS = 60_000;
 
 /** The wait queues and the reservations of all message queues. */
 export class Waiters {
@@ -58,6 +61,9 @@ export class Waiters {
   readonly #deadlines = new Heap<Waiter>((a, b) =>
     a.deadlineMs === b.deadlineMs ? a.serial < b.serial : a.deadlineMs < b.deadlineMs,
   );
+  /** When a receive was last proposed, for the queues that have had one recently. */
+  readonly #servedAtMs = new Map<QueueId, number>();
+  #forgottenAtMs = 0;
   #waiting = 0;
 
   /**
@@ -112,6 +118,20 @@ export class Waiters {
     return waiters === undefined ? 0 : lineLength(waiters) + (waiters.spares?.size ?? 0);
   }
 
+  /** Returns when a receive was last proposed for the queue, or minus infinity if that was long ago. */
+  servedAtMs(queue: QueueId): number {
+    return this.#servedAtMs.get(queue) ?? Number.NEGATIVE_INFINITY;
+  }
+
+  /** Records that a receive is being proposed. */
+  recordServed(queue: QueueId, nowMs: number): void {
+    this.#servedAtMs.set(queue, nowMs);
+    if (nowMs - this.#forgottenAtMs < FORGET_EVERY_MS) return;
+    this.#forgottenAtMs = nowMs;
+    for (const [other, atMs] of this.#servedAtMs)
+      if (nowMs - atMs >= SHARE_AFTER_MS) this.#servedAtMs.delete(other);
+  }
+
   /** Records a proposed send of `count` messages. */
   expectSend(queue: QueueId, count: number): void {
     this.#of(queue).incoming += count;
@@ -140,7 +160,7 @@ export class Waiters {
     if (waiters === undefined || available <= waiters.reserved) return undefined;
     const next = this.#shift(waiters);
     if (next === undefined) return undefined;
-    const isIdle = nowMs - (next.arrivedMs ?? nowMs) >= SHARE_AFTER_MS;
+    const isIdle = nowMs - (next.servedBeforeMs ?? nowMs) >= SHARE_AFTER_MS;
     const shares = isIdle && next.role === "primary" ? lineLength(waiters) + 1 : 1;
     this.reserve(next, waiters.reserved + Math.ceil((available - waiters.reserved) / shares));
     return next;

@@ -1,4 +1,4 @@
-/** Tests how a steady flow of jobs is divided among workers and among their polls. */
+/** Tests how jobs are divided among workers and among their polls. */
 import { HEALTHY_NETWORK } from "@kqueuey/sim";
 import { expect, test } from "vitest";
 import { runScenario, type Scenario } from "./scenario.ts";
@@ -29,6 +29,32 @@ test("two workers keep sharing single jobs after one of them has got a pair", ()
     }
     expect(Math.min(...counts.map(({ jobs }) => jobs))).toBeGreaterThan(90);
   }));
+
+test.each([
+  { partitions: 1, afterMs: 300 },
+  { partitions: 1, afterMs: 1_500 },
+  { partitions: 3, afterMs: 300 },
+  { partitions: 3, afterMs: 1_500 },
+])(
+  "idle workers share a burst that arrives just after their polls ($partitions partitions, after $afterMs ms)",
+  ({ partitions, afterMs }) =>
+    runScenario(async ({ app, stack }) => {
+      const producer = app.client();
+      await producer.createQueue("jobs", { attributes: { partitions } });
+      const reached: number[] = [];
+      for (const worker of range(10)) {
+        const handle = async (): Promise<void> => {
+          reached.push(worker);
+          await app.sleep(1_000);
+        };
+        app.client().queue("jobs").work(handle, { concurrency: 10 });
+      }
+      await stack.sleep(afterMs);
+      await producer.queue("jobs").sendBatch(range(10).map(String));
+      await stack.until(() => reached.length === 10);
+      expect(new Set(reached).size).toBeGreaterThanOrEqual(8);
+    }),
+);
 
 /** Sends each queue a job every 10 ms through the workers' own client, and returns the receives per job. */
 async function receivesPerJob(queueCount: number): Promise<number> {
