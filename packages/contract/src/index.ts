@@ -193,6 +193,7 @@ export {
   METHOD,
   methodName,
   REQUESTS_IN_FLIGHT_MAX,
+  SPREAD_LEASE_MS_MIN,
   STREAM_PATH,
 } from "./stream.ts";
 export { describeJsonError, describeUnusualSpace } from "./syntax-errors.ts";

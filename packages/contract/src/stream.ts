@@ -44,6 +44,9 @@ export const HEARTBEAT_VERSION = 21;
 /** The time between two heartbeats on a connection that carries nothing else, in ms. */
 export const HEARTBEAT_INTERVAL_MS = 2_550;
 
+/** A client does not delay its reconnection while it polls for shorter leases, in ms. */
+export const SPREAD_LEASE_MS_MIN = 10_000;
+
 /**
  * The frame kinds. Their payloads are, in order: StreamHello, StreamWelcome, the method's request, the method's
  * response, ErrorDetail, none, StreamGoAway, and none.

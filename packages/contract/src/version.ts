@@ -4,7 +4,7 @@
  */
 
 /** The protocol version that this code implements. */
-export const PROTOCOL_VERSION = 22;
+export const PROTOCOL_VERSION = 23;
 
 /** The oldest protocol version that this code still supports. */
 export const PROTOCOL_VERSION_MIN = 1;
@@ -138,5 +138,10 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
     version: 22,
     schemas: "e2ecaae90005b43a",
     summary: "The number of queues that each node leads, in the plan.",
+  },
+  {
+    version: 23,
+    schemas: "9ea793214cfeeeb2",
+    summary: "Whether the queue of a receive has short leases.",
   },
 ];

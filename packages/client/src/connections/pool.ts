@@ -95,17 +95,17 @@ export class Pool {
   /**
    * Returns a connection for a call about `queue`, or undefined while none is usable, in which case the caller waits
    * with `whenUsable`. `avoid` is returned only if no other connection is usable. `key` selects one partition if the
-   * queue has several. `isWorkerPoll` is true for a call that may wait for a delayed reconnection.
+   * queue has several. Unless `mayDelayReconnect` is true, the call ends the delay of a reconnection.
    */
   pick(
     queue: string,
     avoid: Connection | undefined,
     key?: PartitionKey,
-    isWorkerPoll = false,
+    mayDelayReconnect = false,
   ): Connection | undefined {
     this.#start();
     if (this.#reconnectDelay.isActive) {
-      if (isWorkerPoll) return undefined;
+      if (mayDelayReconnect) return undefined;
       this.#reconnectDelay.cancel();
     }
     if (avoid !== undefined) return this.#nextAfter(avoid);

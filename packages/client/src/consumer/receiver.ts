@@ -9,6 +9,7 @@ import {
   isFifoQueueName,
   METHOD,
   RELAXED_LIMITS,
+  SPREAD_LEASE_MS_MIN,
 } from "@kqueuey/contract";
 import type { ReceiveOptions } from "../api/types.ts";
 import { offers } from "../compatibility/feature-levels.ts";
@@ -66,6 +67,8 @@ export class Receiver {
   #defaultLeaseMs: number | undefined;
   #pacing: Pacing = "free";
   #hasWorkerPolled = false;
+  /** Whether the queue's visibility timeout is too short for a delayed reconnection, which is assumed at first. */
+  #hasShortLeases = true;
 
   constructor(context: DeliveryContext, rpc: RpcClient, ids: RequestIds, reporter: WorkerReporter) {
     this.#context = context;
@@ -163,7 +166,7 @@ export class Receiver {
       partitionKey: "",
       mutates: true,
       isLongPoll,
-      isWorkerPoll,
+      mayDelayReconnect: isWorkerPoll && this.#outlastsDelay(visibilityTimeoutMs),
       seeksLeader: false,
       isOptional: poll.isUnshared,
       permitTimeoutMs: isLongPoll ? longestMs : undefined,
@@ -212,6 +215,11 @@ export class Receiver {
     };
     const timeoutMs = options.timeoutMs ?? (isLongPoll ? undefined : longestMs);
     return this.#rpc.call(call, { signal, timeoutMs });
+  }
+
+  /** The response to a poll may be lost with its node, and the retry must then fetch the leases before they end. */
+  #outlastsDelay(leaseMs: number | undefined): boolean {
+    return leaseMs === undefined ? !this.#hasShortLeases : leaseMs >= SPREAD_LEASE_MS_MIN;
   }
 
   #requestOf(
@@ -267,6 +275,7 @@ export class Receiver {
     const all = packed === undefined ? messages : unpackMessages(packed);
     if (pacing === "limited" || pacing === "prioritized") this.#pacing = pacing;
     else if (all.length > 0) this.#pacing = "free";
+    this.#hasShortLeases = response.hasShortLeases === true;
     this.#context.receipts.isLimited = this.#pacing === "limited";
     if (all.length > 0)
       this.#context.discardedStacksAtMs = discardsStacks ? respondedMs : undefined;

@@ -14,8 +14,8 @@ export interface Call<A> {
   readonly mutates: boolean;
   /** Whether the call is a long poll. Long polls have their own permits, so they do not block other calls. */
   readonly isLongPoll: boolean;
-  /** Whether the call is a worker's poll, which may wait while a large fleet reconnects. */
-  readonly isWorkerPoll?: boolean;
+  /** Whether the call may wait while a large fleet reconnects, as most polls of workers may. */
+  readonly mayDelayReconnect?: boolean;
   /** If true, the pool takes a node that responds without a leader hint for the leader. `write` may change it. */
   seeksLeader?: boolean;
   /** Whether the caller already holds a permit for this call. */

@@ -276,8 +276,8 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
       this.#onAbort();
       return;
     }
-    const { queue, method, partitionKey, requirement, isWorkerPoll } = this.#call;
-    const connection = this.#pool.pick(queue, avoid, partitionKey, isWorkerPoll);
+    const { queue, method, partitionKey, requirement, mayDelayReconnect } = this.#call;
+    const connection = this.#pool.pick(queue, avoid, partitionKey, mayDelayReconnect);
     if (connection === undefined) {
       const rejection = this.#pool.configurationError();
       if (rejection !== undefined) {

@@ -204,6 +204,7 @@ export function encodePacing(
   writer.boolFieldUnlessFalse(6, fields.requiresClaims === true);
   if (suspects !== undefined) writer.uint32sField(7, suspects);
   if (crashedTwice !== undefined) writer.uint32sField(8, crashedTwice);
+  writer.boolFieldUnlessFalse(9, fields.hasShortLeases === true);
 }
 
 /** A decoded ReceiveResponse, which has either individual or packed messages. */
@@ -222,6 +223,8 @@ export interface HotReceiveResponse {
   readonly suspects?: Uint32Array | undefined;
   /** The indexes of all messages whose previous two attempts ended in a crash. Release 1.2.0 does not send them. */
   readonly crashedTwice?: Uint32Array | undefined;
+  /** True if the queue's visibility timeout is below `SPREAD_LEASE_MS_MIN`. */
+  readonly hasShortLeases?: boolean | undefined;
 }
 
 /** Reads a ReceiveResponse from `start` on. Throws MALFORMED_REQUEST. */
@@ -235,6 +238,7 @@ export function decodeReceiveResponse(bytes: Uint8Array, start = 0): HotReceiveR
   let requiresClaims: boolean | undefined;
   let suspects: Uint32Array | undefined;
   let crashedTwice: Uint32Array | undefined;
+  let hasShortLeases: boolean | undefined;
   while (reader.next()) {
     if (reader.field === 1) messages.push(decodeReceivedMessage(reader));
     else if (reader.field === 2) packed = decodePackedMessages(reader);
@@ -244,6 +248,7 @@ export function decodeReceiveResponse(bytes: Uint8Array, start = 0): HotReceiveR
     else if (reader.field === 6) requiresClaims = reader.bool();
     else if (reader.field === 7) suspects = reader.uint32s(suspects ?? new Uint32Array(0));
     else if (reader.field === 8) crashedTwice = reader.uint32s(crashedTwice ?? new Uint32Array(0));
+    else if (reader.field === 9) hasShortLeases = reader.bool();
     else reader.skip();
   }
   return {
@@ -255,6 +260,7 @@ export function decodeReceiveResponse(bytes: Uint8Array, start = 0): HotReceiveR
     requiresClaims,
     suspects,
     crashedTwice,
+    hasShortLeases,
   };
 }
 

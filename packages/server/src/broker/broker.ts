@@ -315,6 +315,8 @@ export interface Delivery {
   readonly requiresClaims?: boolean;
   /** True if the queue is known to keep no history, which is where the stack traces of failures are stored. */
   readonly discardsStacks?: boolean;
+  /** True if the queue's leases are known to be too short for a delayed reconnection. */
+  readonly hasShortLeases?: boolean;
   /** Built on first access. */
   readonly messages: readonly ReceivedMessage[];
   /**

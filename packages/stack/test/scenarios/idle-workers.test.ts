@@ -11,7 +11,7 @@ const DETECTION_MS_MAX = 4_100;
 const SPREAD_MS = 4_000;
 
 /** Starts a worker whose connections are observed. With `spreadMs`, its nodes appear to have many clients. */
-async function startWorker(scenario: Scenario, spreadMs = 0) {
+async function startWorker(scenario: Scenario, spreadMs = 0, visibilityTimeoutMs = 30_000) {
   const { app, stack } = scenario;
   const seen = {
     pings: 0,
@@ -52,7 +52,7 @@ async function startWorker(scenario: Scenario, spreadMs = 0) {
     };
   };
   const producer = app.client();
-  await producer.createQueue("jobs");
+  await producer.createQueue("jobs", { attributes: { visibilityTimeoutMs } });
   // Without jitter, a spread reconnection is due after exactly half of the spread.
   const transport = { ...app.transport, connect, random: () => 0.5 };
   const queue = app.client({ transport }).queue("jobs");
@@ -179,6 +179,14 @@ test("a send ends the wait of a large fleet's idle worker", () =>
     await scenario.stack.sleep(10);
     expect(new Set(seen.dialled).size).toBe(3);
     await sent;
+  }));
+
+test("an idle worker of a large fleet reconnects at once if a lease of its queue could end during the wait", () =>
+  runScenario(async (scenario) => {
+    const { seen, leader } = await startWorker(scenario, SPREAD_MS, 9_000);
+    crash(scenario, leader, seen);
+    await scenario.stack.sleep(40);
+    expect(seen.dialled).toHaveLength(2);
   }));
 
 test("a worker of a large fleet reconnects at once while it holds a lease", () =>

@@ -35,6 +35,7 @@ export interface DeliveryContext {
   readonly group: GroupId;
   readonly isFifo: boolean;
   readonly discardsStacks?: boolean;
+  readonly hasShortLeases?: boolean;
   readonly claimsLastAttempts?: boolean;
   readonly secret: Uint8Array;
   readonly receipts: Receipts;
@@ -101,6 +102,10 @@ class GrantDelivery implements Delivery {
 
   get discardsStacks(): boolean {
     return this.count > 0 && this.#context.discardsStacks === true;
+  }
+
+  get hasShortLeases(): boolean {
+    return this.#context.hasShortLeases === true;
   }
 
   get messages(): readonly ReceivedMessage[] {

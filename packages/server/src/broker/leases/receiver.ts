@@ -2,7 +2,7 @@
 
 import type { Crc32, GroupId, MonotonicMs } from "@kqueuey/base";
 import { ByteWriter } from "@kqueuey/base";
-import { KQueueyError } from "@kqueuey/contract";
+import { KQueueyError, SPREAD_LEASE_MS_MIN } from "@kqueuey/contract";
 import type { GrantedOutcome } from "@kqueuey/queue";
 import { commandForPartition, encodeReceive } from "@kqueuey/queue";
 import { type Granted, receivePrecondition, undoGrantCommand } from "@kqueuey/replica";
@@ -115,6 +115,8 @@ export class Receiver {
       const attributes = this.#calls.directory.localAttributes(location);
       return makeDelivery(granted, {
         discardsStacks: attributes !== undefined && attributes.jobs?.historyMs === undefined,
+        hasShortLeases:
+          attributes !== undefined && attributes.visibilityTimeoutMs < SPREAD_LEASE_MS_MIN,
         group,
         isSoleAttempt,
         claimsLastAttempts,
