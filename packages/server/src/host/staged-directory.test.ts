@@ -31,6 +31,14 @@ test("a staged directory has no identity file until it is finished", () => {
   expect(fs.readdirSync(path.join(root, "groups"))).toEqual(["00000"]);
 });
 
+test("a directory that is also the home of the node's user counts as empty despite its compile cache", () => {
+  fs.mkdirSync(path.join(root, ".cache", "kqueuey"), { recursive: true });
+  const staged = new StagedDirectory(root, "a test needs it empty");
+  fill(staged);
+  staged.finish();
+  expect(fs.readdirSync(root)).toEqual([".cache", "groups", "node.meta", "wal"]);
+});
+
 test("an interrupted attempt is discarded and restarted, but a complete directory is left untouched", () => {
   fill(new StagedDirectory(root, "a test needs it empty"));
   fs.renameSync(path.join(root, "restoring", "wal"), path.join(root, "wal"));

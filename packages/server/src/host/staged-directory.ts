@@ -16,6 +16,8 @@ const GUARD = "groups";
 const IDENTITY = "node.meta";
 /** The folder that a freshly formatted file system contains. */
 export const LOST_AND_FOUND = "lost+found";
+/** The data directory of an installed node is also its user's home, where the command keeps its compile cache. */
+const USER_CACHE = ".cache";
 /** Matches lock files, both held and being acquired. */
 const LOCKS = /^(lock|draft)-/;
 
@@ -80,5 +82,7 @@ function checkEmpty(directory: string, why: string): void {
 
 function namesIn(directory: string): readonly string[] {
   const names = fs.readdirSync(directory);
-  return names.filter((name) => name !== LOST_AND_FOUND && !LOCKS.test(name));
+  return names.filter(
+    (name) => name !== LOST_AND_FOUND && name !== USER_CACHE && !LOCKS.test(name),
+  );
 }
