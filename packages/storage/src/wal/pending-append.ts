@@ -61,7 +61,8 @@ export class PendingAppend {
 
   /** True if the append makes all earlier entries of its group redundant. */
   get replacesLog(): boolean {
-    return this.drops || this.#request.snapshotMarker !== undefined;
+    const { snapshotMarker, resetTo } = this.#request;
+    return this.drops || snapshotMarker !== undefined || resetTo !== undefined;
   }
 
   get prefaced(): boolean {
