@@ -7,6 +7,9 @@ import { checkSaturation } from "./saturation-check.ts";
 /** The utilization of a node's event loop in a sample, counted from 1. NaN stands for unreadable metrics. */
 type Load = (node: number, sample: number) => number;
 
+/** The cluster lists this queue, but can no longer describe it. */
+const DELETED = "deleted";
+
 async function check(
   client: ClusterClient,
   rates: Readonly<Record<string, number>>,
@@ -21,7 +24,7 @@ async function check(
   const findings = await checkSaturation(
     {
       client: {
-        describeQueue: (name) => client.describeQueue(name),
+        describeQueue: (name) => client.describeQueue(name === DELETED ? "missing" : name),
         listQueueStats: async () => ({ ...page, queues, total: { ...page.total, sentPerSecond } }),
       },
       status: { ...status, groups: groups.filter(({ leader = 0 }) => !drained?.includes(leader)) },
@@ -57,6 +60,13 @@ test("a saturated leader is named with its busiest queue and the command that sp
   const { client, leader, spare, skewed } = await start("q.fifo");
   expect(await check(client, { "q.fifo": 5_000 }, skewed)).toEqual([
     `node ${leader} is saturated while there is room on nodes ${spare.join(", ")}: it leads q.fifo, where it gets 5,000 messages per second; spread that queue over the nodes: kqueuey queue set q.fifo --partitions 3 --deduplication-scope messageGroup`,
+  ]);
+});
+
+test("a queue that is deleted during the check does not hide the finding", async () => {
+  const { client, skewed } = await start("q", DELETED);
+  expect(await check(client, { q: 5_000, [DELETED]: 10 }, skewed)).toEqual([
+    expect.stringContaining("it leads q,"),
   ]);
 });
 

@@ -4,7 +4,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterClient, ClusterStatus, QueueDescription } from "@kqueuey/client";
-import { dataGroupsOf, RELAXED_LIMITS } from "@kqueuey/contract";
+import { dataGroupsOf, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import { formatCount } from "../render/table.ts";
 import { type Finding, formatNames } from "./finding.ts";
 import { parseMetrics } from "./metric-checks.ts";
@@ -111,7 +111,12 @@ async function trafficOf(
   name: string,
   sentPerSecond: number,
 ): Promise<readonly Traffic[]> {
-  const queue = await client.describeQueue(name, { signal });
+  const queue = await client.describeQueue(name, { signal }).catch((error: unknown) => {
+    // The queue may have been deleted while the nodes were sampled.
+    if (KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND") return undefined;
+    throw error;
+  });
+  if (queue === undefined) return [];
   const open = queue.partitions?.filter(({ isDraining }) => !isDraining) ?? [queue];
   return open.map(({ raftGroup = 0 }) => ({
     queue,
