@@ -18,6 +18,8 @@ const TIMER_STARTING_BYTES = 1_048_576;
 
 /** Must be called before the process loads any large module, so its caller must import those dynamically. */
 export function keepCompiledCode(): void {
+  const given = [...process.execArgv, process.env["NODE_OPTIONS"]].join();
+  if (/reducer.start.delay/.test(given)) return;
   const tag = cachedDataVersionTag();
   setFlagsFromString(`--gc-memory-reducer-start-delay-ms=${NEVER_MS}`);
   // V8 copies a property name to the old generation, whose growth starts the timer.
