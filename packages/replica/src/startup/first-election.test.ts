@@ -68,16 +68,9 @@ test("a new single node elects itself at once", () => {
   expect(node.tick(0)).toEqual([0, 1]);
 });
 
-test.each([
-  [0, [0, 1]],
-  [2, []],
-])(
-  "a restarted single node first waits for a leader that it does not know (leader %i)",
-  (leader, groups) => {
-    const node = new StartingNode();
-    expect(node.tick(1_000)).toEqual([]);
-    expect(node.tick(1_399)).toEqual([]);
-    node.leader = leader;
-    expect(node.tick(1_400)).toEqual(groups);
-  },
-);
+test("a restarted single node first gives members that it does not know the time to dial it", () => {
+  const node = new StartingNode();
+  expect(node.tick(1_000)).toEqual([]);
+  expect(node.tick(1_399)).toEqual([]);
+  expect(node.tick(1_400)).toEqual([0, 1]);
+});

@@ -1,7 +1,8 @@
 /**
  * Starts the first elections after the whole cluster has started, without waiting for the election timeout. They must
  * not start before every member has opened its replica of group 0. A founding member that finds the cluster past term 0
- * starts in probation, and the member that is still missing may be the only one that can detect a stale disk.
+ * starts in probation, and the member that is still missing may be the only one that can detect a stale disk. A peer
+ * may still be loading its data groups, whose elections then use the ordinary quorum.
  */
 import type { MonotonicMs } from "@kqueuey/base";
 import type { Raft, SoftState } from "@kqueuey/raft";
@@ -9,7 +10,7 @@ import type { NodeReport } from "../health/peer-status.ts";
 
 /**
  * A node that restarts as its cluster's only member may be an old copy from before the cluster grew. Within this time
- * the real leader has redialled it and sent a heartbeat.
+ * the real members have normally redialled it, so it is never ready (see peer-readiness.ts).
  */
 const ALONE_AFTER_MS = 400;
 
