@@ -101,6 +101,8 @@ export function planOfSeed(seed: number, choices: Choices = {}, faultyMs = FAULT
       mayEvict,
       keepMs: 86_400_000,
       ...(fillsDisks && { bodyBytes: 8 * KIB }),
+      // With the usual batches, most runs only evict results and history, and no send is refused.
+      ...(seed % 20 === 0 && { batchMin: 6, batchMax: 10, sendPauseMs: 150 }),
     },
     faultyMs,
   };
