@@ -215,15 +215,17 @@ export const DATA_GROUP_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["backup-instant"],
-    // Slow links make some holds expire before the others have begun.
+    // Slow links make some holds expire before the others have begun. Only a group with a busy queue shows that.
     plan: (plan) => {
-      const base = withLoad(withDeadLetterQueue(withDataGroups(plan)), {
-        administrators: 2,
-        otherPauseMs: 20,
-      });
-      return withFaults(base, { everyMs: 1_200, faultyMs: 5_000 }, (atMs) => [
-        { kind: "slow-link", atMs, from: 1, to: 2, delayMs: 300, durationMs: 1_000 },
-        { kind: "backup", atMs: atMs + 10, victim: 1, durationMs: 1_100 },
+      const grouped = withDataGroups(plan);
+      const queues = grouped.workload.queues.flatMap((queue) =>
+        ["a", "b", "c"].map((suffix) => ({ ...queue, name: `${queue.name}-${suffix}` })),
+      );
+      const base = withLoad(grouped, { queues });
+      // Each step of a backup crosses the slow link, so both faults must last for several round trips.
+      return withFaults(base, { everyMs: 2_600, faultyMs: 6_000 }, (atMs) => [
+        { kind: "slow-link", atMs, from: 1, to: 2, delayMs: 350, durationMs: 2_400 },
+        { kind: "backup", atMs: atMs + 10, victim: 1, durationMs: 2_500 },
       ]);
     },
     seedsMax: 10,
