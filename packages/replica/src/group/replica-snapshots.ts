@@ -216,16 +216,14 @@ export class ReplicaSnapshots {
   }
 
   /**
-   * Returns true if a peer that is low on space must wait for the end of an urgent pass of erasure, and then releases
-   * the last snapshot. A snapshot that never fits is offered again and again, so it would keep its files forever.
+   * Returns true if a peer that is low on space must wait for the end of an urgent pass of erasure. A snapshot that
+   * never fits is offered again and again, so it would keep its files forever.
    */
   #yieldsToErasure(peer: NodeId): boolean {
-    const { node, store, fullDisks } = this.#deps;
+    const { node, fullDisks } = this.#deps;
     if (!node.diskSpace.isErasureUrgent || node.diskSpace.roomOf(peer) === undefined) return false;
     // The pass cannot end before the entries in its segments are committed.
-    if (!fullDisks.hasQuorumWithout(peer)) return false;
-    store.dropUnusedSnapshot();
-    return true;
+    return fullDisks.hasQuorumWithout(peer);
   }
 
   /** Offers a snapshot of the applied state to a peer whose log ends at `lastIndex`, if that state is newer. */

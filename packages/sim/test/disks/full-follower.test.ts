@@ -1,5 +1,5 @@
 /** Tests a follower whose disk stays full, and which is only a few entries behind. No operator frees space. */
-import type { NodeId } from "@kqueuey/base";
+import { logIndex, must, type NodeId } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { checkErasure } from "../../src/checkers/erased-bodies.ts";
 import type { ClusterOptions } from "../../src/cluster/cluster.ts";
@@ -93,4 +93,24 @@ test("the leader keeps the log for a full follower during the grace period, and 
   expect(checkErasure(cluster, new Set(["secret"]), healthy)).toEqual([]);
   disks.fixture.purge();
   expect(disks.recovers(full)).toBe(true);
+});
+
+test("a snapshot that nobody reads does not hold back an overdue pass of erasure", () => {
+  const intervalMs = 6_000;
+  const { disks } = start({ erasureIntervalMs: intervalMs });
+  const { cluster } = disks.fixture;
+  const engine = must(cluster.process(disks.leader)?.engine, "the leader is running");
+  disks.fixture.purge();
+  disks.fixture.send(["kept"], FILLER_QUEUE);
+  let isCreated = false;
+  engine.schedule(() =>
+    cluster.leadingReplica()?.snapshots.create(logIndex(0), (result) => {
+      if (result.ok) result.value.release();
+      isCreated = result.ok;
+    }),
+  );
+  expect(cluster.world.runUntil(() => isCreated, intervalMs)).toBe(true);
+  // By itself, the snapshot expires only after a minute.
+  const hasErased = (): boolean => (engine.erasure?.passes ?? 0) >= 2;
+  expect(cluster.world.runUntil(hasErased, 4 * intervalMs)).toBe(true);
 });

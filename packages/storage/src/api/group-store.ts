@@ -138,8 +138,6 @@ export interface GroupStore {
   logHeadroomBytes(): number;
   /** The size of the live message bodies, which a snapshot would contain. */
   liveBytes(): number;
-  /** Releases the files of a snapshot that is only kept for reuse. */
-  dropUnusedSnapshot(): void;
   /** The first readable index of the log. When it advances, call `raft.compact` with the index before it. */
   firstIndex(): LogIndex;
 

@@ -273,6 +273,7 @@ export class GroupEngine implements GroupStore {
     return this.#components.map.ledger.allLiveBytes;
   }
 
+  /** Releases the files of a snapshot that is only kept for reuse. */
   dropUnusedSnapshot(): void {
     this.#snapshotProvider.dropUnused();
   }

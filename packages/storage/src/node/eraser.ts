@@ -133,6 +133,8 @@ export class Eraser {
   }
 
   #step(pass: Pass): void {
+    // A snapshot keeps its files, and those of any one group can hold back the whole pass.
+    if (this.#isLate) for (const engine of this.#deps.engines.values()) engine.dropUnusedSnapshot();
     for (const { compactor } of pass.targets) {
       this.stats.rewrittenBytes += compactor.rewrittenBytes;
       compactor.rewrittenBytes = 0;
