@@ -1,6 +1,6 @@
 /**
  * Model-based test of a FIFO queue behind the broker. It runs on one node, and on three nodes with leader changes,
- * where each call goes to the next node. Each group must be delivered in order and be blocked while one of its messages
+ * where each call goes to the next node. Each group must be delivered in order, and never past a message that
  * is in flight. A send that repeats a deduplication id within five minutes must succeed without storing a message.
  */
 import { decodeUtf8, encodeUtf8, must } from "@kqueuey/base";
@@ -134,10 +134,10 @@ class ModelComparison {
   }
 
   async #receive(most: number): Promise<void> {
-    const open = this.#groups.filter((group) =>
-      group.every(({ untilMs }) => untilMs <= this.#nowMs),
-    );
-    const ready = open.map((group) => [...group]);
+    const ready = this.#groups.map((group) => {
+      const inFlight = group.findIndex(({ untilMs }) => untilMs > this.#nowMs);
+      return group.slice(0, inFlight === -1 ? group.length : inFlight);
+    });
     const delivery = await this.#broker.receive(CALL, "q.fifo", { maxMessages: most, waitMs: 0 });
     delivery.written();
     expect(delivery.count).toBe(Math.min(most, ready.flat().length));
@@ -169,6 +169,14 @@ class ModelComparison {
   }
 }
 
+/** The first message of a group is delivered again while the second is still in flight, as in Amazon SQS. */
+const RELEASED_HEAD: Step[] = [
+  { kind: "send", messages: [0, 1].map((id) => ({ group: 0, id })) },
+  { kind: "receive", most: 2 },
+  { kind: "release", which: 0 },
+  { kind: "receive", most: 2 },
+];
+
 test.each([
   [1, 40],
   [3, 8],
@@ -179,6 +187,6 @@ test.each([
       await comparison.begin();
       for (const step of history) await comparison.take(step);
     }),
-    { numRuns },
+    { numRuns: numRuns + 1, examples: [[RELEASED_HEAD]] },
   );
 });
