@@ -1,5 +1,5 @@
 /** Tests a follower whose disk stays full, and which is only a few entries behind. No operator frees space. */
-import { logIndex, must, type NodeId } from "@kqueuey/base";
+import { must, type NodeId } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { checkErasure } from "../../src/checkers/erased-bodies.ts";
 import type { ClusterOptions } from "../../src/cluster/cluster.ts";
@@ -104,7 +104,7 @@ test("a snapshot that nobody reads does not hold back an overdue pass of erasure
   disks.fixture.send(["kept"], FILLER_QUEUE);
   let isCreated = false;
   engine.schedule(() =>
-    cluster.leadingReplica()?.snapshots.create(logIndex(0), (result) => {
+    cluster.leadingReplica()?.snapshot((result) => {
       if (result.ok) result.value.release();
       isCreated = result.ok;
     }),
