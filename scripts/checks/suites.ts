@@ -77,7 +77,7 @@ const DOCS_SITE = check("docs site", ["scripts/site.mjs"]);
 /**
  * Returns the suites by name. Test reports are written to `folder`.
  *
- * - `check` is for quick feedback, and starts no cluster.
+ * - `check` has the static checks and the unit, script and property tests. It runs no campaign and no system test.
  * - `quick` is `npm test`. It needs no build, and should take about a minute on two cores.
  * - `core` has the other tests that run on every supported Node version. Like `quick`, it needs only Node and npm.
  * - `gate` is what `.ci/run` adds on the pinned version: static checks, campaigns, and the boundary tests.
