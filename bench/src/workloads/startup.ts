@@ -34,11 +34,14 @@ const DEV: Command = {
   untilReady: (program) => program.waitForOutput(/\S/),
 };
 
+const DEV_ONE: Command = { ...DEV, args: (...args) => [...DEV.args(...args), "--nodes", "1"] };
+
 /** The cases. A fresh start gets a new data directory for every sample. */
 export const STARTS = [
   { name: "serve", title: "`serve`, one node in a new directory", command: SERVE, isFresh: true },
   { name: "serve-again", title: "`serve`, restart of that node", command: SERVE, isFresh: false },
   { name: "dev", title: "`dev`, three nodes in a new directory", command: DEV, isFresh: true },
+  { name: "dev-one", title: "`dev`, one node in a new directory", command: DEV_ONE, isFresh: true },
 ] as const;
 
 /** The client and peer ports of the three nodes of `dev`, relative to the first. */
