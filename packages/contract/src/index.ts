@@ -76,6 +76,7 @@ export {
   parseDiagnoses,
   toDiagnosis,
 } from "./diagnosis.ts";
+export type { QueueDiagnosis } from "./diagnosis-facts.ts";
 export { escapeDisplayControls } from "./display-controls.ts";
 export { editDistance } from "./edit-distance.ts";
 export { decodeErrorPayload, encodeErrorPayload, errorToDetail } from "./error-detail.ts";
@@ -117,6 +118,7 @@ export {
   QUEUE_NAME_LENGTH_MAX,
   RECEIPT_HANDLE_LENGTH_MAX,
 } from "./ids.ts";
+export { isGroupBlocked, peeksForDiagnosis } from "./job-diagnosis.ts";
 export {
   isScheduleName,
   JOB_LIMITS,
@@ -132,6 +134,7 @@ export {
   STRICT_LIMITS,
 } from "./limits.ts";
 export {
+  AUDIT_SENDER,
   attemptsOf,
   managedQueueNameOf,
   ownerOfManagedQueue,
@@ -172,8 +175,9 @@ export {
   diagnoseQueue,
   isLiveWorker,
   mayNeedDiagnosis,
-  type QueueDiagnosis,
+  stateOfWorker,
 } from "./queue-diagnosis.ts";
+export type { DiagnosedMessage } from "./queue-evidence.ts";
 export type { QueueFeature, QueueKind } from "./queue-features.ts";
 export { excludedBy, QUEUE_FEATURES, whyUnsupported } from "./queue-features.ts";
 export type { PartitionKey } from "./routes.ts";

@@ -37,3 +37,6 @@ export function policyWithAttempts(
   if (attempts === 0) return attemptsOf(queue, policy) === undefined ? policy : undefined;
   return { queue: policy?.queue ?? managedQueueNameOf(queue), maximumReceives: attempts };
 }
+
+/** The sender of the records in the audit queue. No access key has this id. */
+export const AUDIT_SENDER = "cluster";

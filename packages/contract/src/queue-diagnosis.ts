@@ -5,62 +5,62 @@
  * their jobs, hung handlers also fill a concurrency limit, and every incident leaves too few workers.
  */
 import { describeBacklogLimit, diagnoseBacklog, isOldBacklog } from "./backlog.ts";
-import { ownerOfManagedQueue } from "./managed-queues.ts";
-import { formatCount, formatNames, formatShortDuration } from "./quantities.ts";
+import {
+  describeBacklog,
+  describeLoad,
+  describeStreak,
+  type Evidence,
+  formatAge,
+  HUNG_FACTOR,
+  LONG_MS,
+  nameOf,
+  onHosts,
+  type QueueDiagnosis,
+  sum,
+  type Verdict,
+} from "./diagnosis-facts.ts";
+import { isFifoQueueName } from "./ids.ts";
+import {
+  checkEndlessRetries,
+  checkExpiry,
+  checkGroups,
+  checkHungJob,
+  isExpiring,
+  mayRetryEndlessly,
+} from "./job-diagnosis.ts";
+import { AUDIT_SENDER, ownerOfManagedQueue } from "./managed-queues.ts";
+import { formatCount, formatNames } from "./quantities.ts";
 import type {
+  DiagnosedMessage,
   DiagnosedStats,
   DiagnosedWorkers,
   ObservedHost,
   ObservedWork,
 } from "./queue-evidence.ts";
 
-/** Why a queue's jobs are not running. The texts contain workers' names and errors, which the caller must escape. */
-export interface QueueDiagnosis {
-  readonly kind:
-    | "paused"
-    | "crashing"
-    | "slot_held"
-    | "no_worker"
-    | "host_failing"
-    | "failing"
-    | "stalled"
-    | "limited"
-    | "blocked"
-    | "too_few_workers";
-  readonly cause: string;
-  readonly facts: string;
-  readonly next: string;
-}
-
-type Evidence = DiagnosedStats & {
-  readonly queue: string;
-  readonly work: ObservedWork | undefined;
-  /** The workers that hold a job or still poll. */
-  readonly live: DiagnosedWorkers["workers"];
-  readonly running: number;
-  /** The available jobs, and those that workers have received but not started. */
-  readonly waiting: number;
-};
-type Verdict = QueueDiagnosis | undefined;
-
 /** Anything shorter is normal, such as the time that workers need to find a new leader. */
 const SETTLE_MS = 10_000;
 /** A worker that still polls is seen within this time, which exceeds the longest wait of a receive. */
 const LIVE_MS = 25_000;
-/** A wait is worth reporting from this length. */
-const LONG_MS = 60_000;
 /** An incident has ended if jobs finish and it has not recurred for this time. */
 const RECURRENCE_MS = 120_000;
 const CRASHES_MIN = 3;
 const FAILURES_MIN = 5;
 /** Fewer jobs that fail repeatedly are poison messages, which say nothing about the workers. */
 const FAILING_JOBS_MIN = 3;
-/** A job appears hung at this multiple of the longest run time, and is unusual at this multiple of the mean. */
-const [HUNG_FACTOR, UNUSUAL_FACTOR] = [3, 20];
+/** A job is unusual at this multiple of the mean run time. */
+const UNUSUAL_FACTOR = 20;
+/** A backlog is an ordinary burst if it is younger than this, and the workers will clear it within this time. */
+const BURST_MS = 900_000;
 
 /** Whether a worker holds a job or still polls. */
 export function isLiveWorker(worker: DiagnosedWorkers["workers"][number]): boolean {
   return worker.isBusy || worker.lastSeenAgoMs < LIVE_MS;
+}
+
+/** Names a worker's state. A process that has ended stays listed for up to a minute as `not polling`. */
+export function stateOfWorker(worker: DiagnosedWorkers["workers"][number]): string {
+  return worker.isBusy ? "busy" : isLiveWorker(worker) ? "idle" : "not polling";
 }
 
 /** Whether the queue can have a diagnosis at all, so that it is worthwhile to list its workers. */
@@ -68,35 +68,57 @@ export function mayNeedDiagnosis(stats: DiagnosedStats): boolean {
   if (ownerOfManagedQueue(nameOf(stats)) !== undefined) return false;
   if (stats.isPaused) return stats.available > 0;
   if ((stats.recentFailures ?? 0) >= CRASHES_MIN) return true;
+  if (isExpiring(stats) || mayRetryEndlessly(stats)) return true;
   return isOldBacklog(stats) || (stats.oldestMs >= SETTLE_MS && stats.deletedPerSecond === 0);
 }
 
 /**
- * Returns the diagnosis, or undefined if nothing is wrong. Without `list`, it says what the statistics alone support.
- * The statistics do not identify a named dead-letter queue, for which the caller should discard `no_worker`.
+ * Returns the diagnosis, or undefined if nothing is wrong. `messages` are the results of `peeksForDiagnosis`. Without
+ * them or `list`, it says what the other evidence supports. The statistics do not identify a named dead-letter queue,
+ * for which the caller should discard `no_worker`.
  */
 export function diagnoseQueue(
   stats: DiagnosedStats,
   list: DiagnosedWorkers | undefined,
+  messages?: readonly DiagnosedMessage[],
 ): QueueDiagnosis | undefined {
   if (!mayNeedDiagnosis(stats)) return undefined;
   const { work, workers = [] } = list ?? {};
   const live = workers.filter(isLiveWorker);
   const running = work?.running ?? stats.inFlight;
   const waiting = stats.available + Math.max(0, stats.inFlight - running);
-  const evidence = { ...stats, queue: nameOf(stats), work, live, running, waiting };
+  const evidence = { ...stats, queue: nameOf(stats), work, messages, live, running, waiting };
+  const cause = findCause(evidence);
+  // Nothing has to consume the audit queue, which keeps its records for its retention period.
+  if (cause?.kind === "no_worker" && messages?.some(isAuditRecord)) return undefined;
+  if (cause === undefined || !stats.recentExpiries) return cause;
+  return {
+    ...cause,
+    facts: `${formatCount(stats.recentExpiries)} recently expired; ${cause.facts}`,
+  };
+}
+
+/** The cluster also sends the messages of the schedules that a node has declared, but those have attributes. */
+function isAuditRecord({ sender, attributes }: DiagnosedMessage): boolean {
+  return sender === AUDIT_SENDER && Object.keys(attributes).length === 0;
+}
+
+function findCause(evidence: Evidence): Verdict {
   return (
     checkPause(evidence) ??
     checkCrashes(evidence) ??
-    checkHeldSlots(evidence, sum(live, "concurrency") / 2) ??
+    checkHeldSlots(evidence, sum(evidence.live, "concurrency") / 2) ??
     checkAbsence(evidence) ??
     checkHosts(evidence) ??
     checkFailures(evidence) ??
     checkStall(evidence) ??
+    checkHungJob(evidence) ??
+    checkExpiry(evidence) ??
+    checkEndlessRetries(evidence) ??
+    checkGroups(evidence) ??
     checkLimit(evidence) ??
     checkCapacity(evidence) ??
-    checkHeldSlots(evidence, 1) ??
-    checkGroups(evidence)
+    checkHeldSlots(evidence, 1)
   );
 }
 
@@ -225,18 +247,19 @@ function checkStall(evidence: Evidence): Verdict {
       next: `check in their logs why the workers start no jobs: kqueuey workers ${queue}`,
     };
   }
+  if (waiting === 0) return undefined;
   const next = `check what the oldest jobs wait for, and restart their workers if they are stuck: kqueuey workers ${queue}`;
   const longestMs = Number(work.longestRunMs ?? Infinity);
   if (runningMs > HUNG_FACTOR * longestMs) {
-    const comparison = `earlier jobs took at most ${formatAge(Math.max(1, longestMs))}, so the oldest appears hung`;
+    const comparison = `earlier jobs took at most ${formatAge(Math.max(1, longestMs))}, so ${work.oldestJob ? `job ${work.oldestJob.messageId}` : "the oldest"} appears hung`;
     return { ...stall, facts: `${facts}; ${comparison}`, next };
   }
   const isUnusual = runningMs > UNUSUAL_FACTOR * Number(work.meanRunMs ?? 0);
-  return waiting > 0 && isUnusual ? { ...stall, next } : undefined;
+  return isUnusual ? { ...stall, next } : undefined;
 }
 
 function checkLimit(evidence: Evidence): Verdict {
-  const { limitedBy, work } = evidence;
+  const { queue, limitedBy, work } = evidence;
   if (!limitedBy || diagnoseBacklog(evidence) === undefined) return undefined;
   // Until a new leader has seen a job finish, it cannot tell whether the long jobs that fill the limit are hung.
   if (limitedBy !== "rate" && work && work.lastFinishedAgoMs === undefined && hasLongJob(work))
@@ -245,7 +268,11 @@ function checkLimit(evidence: Evidence): Verdict {
     kind: "limited",
     cause: `the queue is held back by ${describeBacklogLimit(evidence)}`,
     facts: describeBacklog(evidence),
-    next: `if that is not intended, change the limit: kqueuey queue set ${evidence.queue} --help`,
+    next:
+      limitedBy === "group"
+        ? `a hold ends by itself; see what a job waits for, and for how long: kqueuey message explain ${queue} ID`
+        : `if that is not intended, change the limit: kqueuey queue set ${queue} --help`,
+    isExpected: true,
   };
 }
 
@@ -253,29 +280,22 @@ function checkCapacity(evidence: Evidence): Verdict {
   const { work, running, waiting, deletedPerSecond } = evidence;
   if (!isOldBacklog(evidence) || running === 0 || waiting <= running) return undefined;
   const slots = sum(evidence.live, "concurrency");
+  // Free handlers of a FIFO queue wait for the order of its groups, even at a moment when no receive waits.
+  const isFifo = isFifoQueueName(evidence.queue);
+  if (isFifo && running < slots) return undefined;
   if (evidence.receivesWaiting > 0 && (slots === 0 || running < slots)) return undefined;
   // The rate covers a few seconds, so it says little about jobs that take longer.
   const meanMs = Number(work?.meanRunMs ?? 0);
   const perSecond = meanMs >= 1_000 ? (running * 1_000) / meanMs : deletedPerSecond;
   const drainMs = (waiting * 1_000) / perSecond;
   if (perSecond === 0 || drainMs < LONG_MS) return undefined;
-  return {
-    kind: "too_few_workers",
-    cause: "too few workers",
-    facts: `${describeLoad(evidence)}, which will take about ${formatAge(drainMs)}`,
-    next: "start more workers, or raise their concurrency",
-  };
-}
-
-function checkGroups(evidence: Evidence): Verdict {
-  if (diagnoseBacklog(evidence) !== "blocked") return undefined;
-  const next = `find the message that holds back its group: kqueuey message peek ${evidence.queue} --state all`;
-  return {
-    kind: "blocked",
-    cause: "a message group may be blocked",
-    facts: describeBacklog(evidence),
-    next,
-  };
+  const facts = `${describeLoad(evidence)}, which will take about ${formatAge(drainMs)}`;
+  const remedy = "start more workers, or raise their concurrency";
+  const next = isFifo ? `${remedy} if several groups wait` : remedy;
+  const diagnosis = { kind: "too_few_workers", cause: "too few workers", facts, next } as const;
+  if (Math.max(drainMs, Number(evidence.oldestMs)) >= BURST_MS) return diagnosis;
+  const cause = "jobs wait for a free worker";
+  return { ...diagnosis, cause, next: `to finish sooner, ${next}`, isExpected: true };
 }
 
 function hasLongJob({ oldestJob }: ObservedWork): boolean {
@@ -290,41 +310,4 @@ function isFailing(
   if (failingJobs < FAILING_JOBS_MIN) return false;
   if (evidence.waiting >= FAILING_JOBS_MIN) return consecutiveFailures >= FAILURES_MIN;
   return Math.min(consecutiveFailures, evidence.recentFailures ?? 0) >= 2 * FAILURES_MIN;
-}
-
-function describeStreak(streak: ObservedHost, hosts: ObservedWork["hosts"]): string {
-  const { consecutiveFailures, lastFailedAgoMs = 0, lastFailure } = streak;
-  const error = lastFailure === "" ? "" : `: ${lastFailure}`;
-  if (consecutiveFailures === 1)
-    return `the last attempt failed${onHosts(hosts)} ${formatAge(lastFailedAgoMs)} ago${error}`;
-  return `${formatCount(consecutiveFailures)} attempts in a row failed${onHosts(hosts)}, the last ${formatAge(lastFailedAgoMs)} ago${error}`;
-}
-
-function describeBacklog(evidence: Evidence): string {
-  return `${describeLoad(evidence)}; the oldest job is ${formatAge(evidence.oldestMs)} old`;
-}
-
-function describeLoad({ running, waiting, live }: Evidence): string {
-  const hosts = onHosts(live.filter((worker) => (worker.running ?? 0) > 0));
-  return `${running === 0 ? "" : `${formatCount(running)} running${hosts}; `}${formatCount(waiting)} waiting`;
-}
-
-function onHosts(items: readonly { readonly host?: string | undefined }[]): string {
-  const hosts = [...new Set(items.flatMap(({ host }) => host || []))].sort();
-  return hosts.length === 0 ? "" : ` on ${formatNames(hosts)}`;
-}
-
-function formatAge(ms: number | bigint): string {
-  return formatShortDuration(Number(ms));
-}
-
-function sum<Key extends string>(
-  items: readonly Partial<Record<NoInfer<Key>, number | undefined>>[],
-  key: Key,
-): number {
-  return items.reduce((total, item) => total + (item[key] ?? 0), 0);
-}
-
-function nameOf(stats: DiagnosedStats): string {
-  return "queue" in stats ? stats.queue : stats.name;
 }

@@ -9,7 +9,10 @@ export type DiagnosedStats = Omit<Backlog, "queue"> & {
   readonly deletedPerSecond: number;
   readonly failedPerSecond?: number | undefined;
   readonly recentFailures?: number | undefined;
+  readonly recentDeliveries?: number | undefined;
+  readonly recentExpiries?: number | undefined;
   readonly deadLetters?: number | undefined;
+  readonly deadLetterQueue?: string | undefined;
 } & ({ readonly queue: string } | { readonly name: string });
 
 /** The response of `ListWorkers`. */
@@ -24,6 +27,19 @@ export interface DiagnosedWorkers {
     readonly aborted?: number | undefined;
   }[];
   readonly work?: ObservedWork | undefined;
+}
+
+/** A message that one of the peeks of `peeksForDiagnosis` has returned. */
+export interface DiagnosedMessage {
+  readonly id: string;
+  readonly state: string;
+  readonly sender: string;
+  /** A list or a record. */
+  readonly attributes: object;
+  readonly receiveCount: number;
+  readonly sentAtMs: Milliseconds;
+  readonly remainingMs?: Milliseconds | undefined;
+  readonly lastFailure?: string | undefined;
 }
 
 /** How the attempts of a host, or of all hosts, have ended. */
@@ -46,7 +62,7 @@ export interface ObservedWork {
   readonly meanRunMs?: Milliseconds | undefined;
   readonly longestRunMs?: Milliseconds | undefined;
   readonly running: number;
-  readonly oldestJob?: { readonly runningMs: Milliseconds } | undefined;
+  readonly oldestJob?: { readonly messageId: string; readonly runningMs: Milliseconds } | undefined;
   readonly total?: ObservedHost | undefined;
   readonly hosts: readonly ObservedHost[];
 }

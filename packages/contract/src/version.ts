@@ -141,7 +141,8 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 23,
-    schemas: "9ea793214cfeeeb2",
-    summary: "Whether the queue of a receive has short leases.",
+    schemas: "a9175cc82f6698c0",
+    summary:
+      "Whether the queue of a receive has short leases, recent expiries in queue statistics.",
   },
 ];

@@ -1,9 +1,11 @@
 /** Diagnoses queues for `doctor`, `queue show` and `top`, with a bounded number of calls. */
-import type { ClusterClient, WorkerList } from "@kqueuey/client";
+import type { ClusterClient, PeekedMessage, WorkerList } from "@kqueuey/client";
 import {
   BACKLOGS_EXAMINED_MAX,
   diagnoseQueue,
+  isGroupBlocked,
   mayNeedDiagnosis,
+  peeksForDiagnosis,
   type QueueDiagnosis,
 } from "@kqueuey/contract";
 import type { QueueRow } from "../render/dead-letters.ts";
@@ -13,12 +15,15 @@ import { ignoreUnlessCancelled } from "./queue-stats.ts";
 /** An unavailable partition must not delay a command for long. */
 const TIMEOUT_MS = 3_000;
 
-/** Diagnoses the 50 most suspicious queues. Failures and busy workers are less often deliberate than absent workers. */
+/**
+ * Diagnoses the 50 most suspicious queues. Failures and busy workers are less often deliberate than absent workers.
+ * `unblocked` names those of them that have no blocked message group.
+ */
 export async function diagnoseQueues(
   client: ClusterClient,
   rows: readonly QueueRow[],
   signal: AbortSignal,
-): Promise<Diagnoses> {
+): Promise<Diagnoses & { readonly unblocked: ReadonlySet<string> }> {
   const urgencyOf = ({
     deletedPerSecond,
     inFlight,
@@ -30,17 +35,20 @@ export async function diagnoseQueues(
     .filter(mayNeedDiagnosis)
     .sort((a, b) => urgencyOf(b) - urgencyOf(a) || b.available - a.available);
   let unexamined = Math.max(0, suspects.length - BACKLOGS_EXAMINED_MAX);
+  const unblocked = new Set<string>();
   const found = await Promise.all(
     suspects.slice(0, BACKLOGS_EXAMINED_MAX).map(async (row) => {
       const list = await client
         .listWorkers(row.name, { signal, timeoutMs: TIMEOUT_MS })
         .catch(ignoreUnlessCancelled);
-      const diagnosis = await diagnoseRow(client, row, list, signal);
+      const { diagnosis, isBlocked } = await diagnoseRow(client, row, list, signal);
+      if (!isBlocked) unblocked.add(row.name);
       if (diagnosis === undefined && list?.work === undefined) unexamined += 1;
       return diagnosis === undefined ? [] : { queue: row.name, ...diagnosis };
     }),
   );
-  return { diagnoses: found.flat(), unexamined };
+  const diagnoses = found.flat().sort((a, b) => (a.isExpected ? 1 : 0) - (b.isExpected ? 1 : 0));
+  return { diagnoses, unexamined, unblocked };
 }
 
 /** Diagnoses one queue. It is normal for a dead-letter queue to have no worker. */
@@ -49,12 +57,18 @@ export async function diagnoseRow(
   row: QueueRow,
   list: WorkerList | undefined,
   signal: AbortSignal,
-): Promise<QueueDiagnosis | undefined> {
-  const diagnosis = diagnoseQueue(row, list);
-  if (diagnosis?.kind !== "no_worker") return diagnosis;
-  return (await deadLetterCommandOf(client, row.name, signal)) === undefined
-    ? diagnosis
-    : undefined;
+): Promise<{ readonly diagnosis: QueueDiagnosis | undefined; readonly isBlocked: boolean }> {
+  // A caller that may not list the workers may not peek either, and every refusal is audited.
+  const peeks = peeksForDiagnosis(row).filter(({ state }) => list !== undefined || state === "all");
+  const messages = await Promise.all(
+    peeks.map((peek) => client.peekMessages(row.name, { signal, timeoutMs: TIMEOUT_MS, ...peek })),
+  ).then((pages) => pages.flatMap((page) => page.messages), ignoreUnlessCancelled);
+  const diagnosis = diagnoseQueue(row, list, messages);
+  const isStore = diagnosis?.kind === "no_worker" && listCommandOf(messages?.[0]) !== undefined;
+  return {
+    diagnosis: isStore ? undefined : diagnosis,
+    isBlocked: isGroupBlocked(row, list, messages),
+  };
 }
 
 /**
@@ -68,7 +82,10 @@ export async function deadLetterCommandOf(
 ): Promise<string | undefined> {
   const options = { state: "all", limit: 1, bodyBytes: 0, signal, timeoutMs: TIMEOUT_MS } as const;
   const page = await client.peekMessages(queue, options).catch(() => signal.throwIfAborted());
-  const first = page?.messages[0];
+  return listCommandOf(page?.messages[0]);
+}
+
+function listCommandOf(first: PeekedMessage | undefined): string | undefined {
   if (first?.deadLetterSource !== undefined) return `kqueuey dlq list ${first.deadLetterSource}`;
   // On older clusters, a worker dead-letters a message by sending a copy that has this attribute.
   return first?.attributes["DeadLetterSource"] === undefined ? undefined : "kqueuey dlq list";

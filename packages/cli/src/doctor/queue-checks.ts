@@ -26,7 +26,7 @@ export async function checkQueues(
   client: ClusterClient,
   signal: AbortSignal,
 ): Promise<{ readonly findings: readonly Finding[]; readonly seesNoQueue: boolean }> {
-  const found: Backlog[] = [];
+  let found: Backlog[] = [];
   const examined = new Map<string, string | undefined>();
   const notes: Finding[] = [];
   const rows = new Map<string, QueueRow>();
@@ -52,7 +52,11 @@ export async function checkQueues(
     const failing = await client.listQueueStats(query).catch(ignoreUnlessCancelled);
     for (const row of failing?.queues ?? []) rows.set(row.name, row);
     const others = [...rows.values()].filter(({ name }) => examined.get(name) === undefined);
-    notes.push(...notesOf(await diagnoseQueues(client, others, signal)));
+    const diagnosed = await diagnoseQueues(client, others, signal);
+    found = found.filter(
+      (each) => diagnoseBacklog(each) !== "blocked" || !diagnosed.unblocked.has(each.queue),
+    );
+    notes.push(...notesOf(diagnosed));
   } catch (error) {
     const why = signal.aborted ? "the check timed out" : errorMessage(error);
     const what = `not all queues were checked: ${why}`;

@@ -1,6 +1,6 @@
 /** Renders workers, the holders of messages, and the diagnoses of queues. */
 import type { JobHolder, ListedWorker } from "@kqueuey/client";
-import { formatNames, isLiveWorker, type QueueDiagnosis } from "@kqueuey/contract";
+import { formatNames, type QueueDiagnosis, stateOfWorker } from "@kqueuey/contract";
 import { formatShortDuration } from "./progress.ts";
 import { escapeControls, formatCount, renderTable } from "./table.ts";
 
@@ -17,10 +17,8 @@ const ERROR_LENGTH = 40;
 /** The columns of the table of workers. A column that is empty in every row is left out. */
 const COLUMNS: Readonly<Record<string, (worker: ListedWorker) => string | undefined>> = {
   worker: ({ name }) => name,
-  state: (worker) => {
-    if (worker.aborted) return `busy, ${formatCount(worker.aborted)} aborted`;
-    return worker.isBusy ? "busy" : isLiveWorker(worker) ? "idle" : "not polling";
-  },
+  state: (worker) =>
+    worker.aborted ? `busy, ${formatCount(worker.aborted)} aborted` : stateOfWorker(worker),
   "last seen": ({ lastSeenAgoMs }) => formatAgo(lastSeenAgoMs),
   host: ({ host }) => host,
   started: ({ startedAgoMs }) => formatAgo(startedAgoMs),

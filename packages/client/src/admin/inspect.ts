@@ -268,6 +268,9 @@ function statsOf(stats: StatsMessage | undefined): QueueStats {
       : { expired: Number(stats.expired), lastExpiredAtMs: Number(stats.lastExpiredAtMs) }),
     ...(failedPerSecond === 0 ? {} : { failedPerSecond }),
     ...(stats?.recentFailures ? { recentFailures: stats.recentFailures } : {}),
+    ...(stats?.recentExpiries
+      ? { recentExpiries: stats.recentExpiries, recentDeliveries: stats.recentDeliveries }
+      : {}),
     ...(deadLetters === 0 ? {} : { deadLetters }),
     ...(workers === 0 ? {} : { workers }),
     ...(limitedBy === "" ? {} : { limitedBy }),

@@ -219,6 +219,10 @@ export interface QueueStats {
   readonly failedPerSecond?: number;
   /** The failed deliveries in the last 15 minutes. Absent if it is 0. */
   readonly recentFailures?: number;
+  /** The messages whose `ttlMs` has ended in the last 15 minutes. Absent if it is 0. */
+  readonly recentExpiries?: number;
+  /** All deliveries in those 15 minutes. Present only together with `recentExpiries`. */
+  readonly recentDeliveries?: number;
   /** The number of messages in the dead-letter queue, including those of queues that share it. Absent if it is 0. */
   readonly deadLetters?: number;
   /**

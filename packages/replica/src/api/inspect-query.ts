@@ -228,11 +228,13 @@ export interface GroupActivity {
 export interface RecentFailures {
   readonly failures: number;
   readonly deliveries: number;
+  /** The messages whose time to live has ended in that time, if there are any. */
+  readonly expiries?: number;
 }
 
 /** The part of the statistics that describes recent activity. */
 export interface GroupOverview {
-  /** The listed queues that have recent failures, and all listed partitions. */
+  /** The listed queues that have recent failures or expiries, and all listed partitions. */
   readonly failing: readonly (RecentFailures & { readonly id: QueueId })[];
   /** For the query `ownerStats`, the totals without the managed dead-letter queues. */
   readonly ownerTotal: Omit<QueueStatsRow, "id" | "name" | "deadLetterQueue"> | undefined;

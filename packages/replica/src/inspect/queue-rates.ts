@@ -9,12 +9,14 @@ import { forEachSlice, ITEMS_PER_SLICE, type Sliced } from "./sliced-work.ts";
 
 const SAMPLE_INTERVAL_MS = 5_000;
 
-/** A queue's statistics, with the counts of two job events if it has had any. */
+/** A queue's statistics, with the counts of some job events if it has had any. */
 export interface QueueCounters extends QueueStats {
   /** The number of deliveries that a worker reported as failed or whose lease expired. */
   readonly failures?: number;
   /** The number of times that a receive reached a limit. */
   readonly limitHits?: number;
+  /** The number of messages whose time to live has ended. */
+  readonly expiries?: number;
 }
 
 /** The counters of all queues at one time. */
@@ -111,7 +113,7 @@ export function withEvents(machine: QueueMachine, queue: QueueStats): QueueCount
   const events = machine.jobs.events(queue.id);
   if (events === undefined) return queue;
   const failures = (events.failed ?? 0) + (events.leaseExpired ?? 0);
-  return { failures, limitHits: events.limited ?? 0, ...queue };
+  return { failures, limitHits: events.limited ?? 0, expiries: events.ttlExpired ?? 0, ...queue };
 }
 
 /** Returns by how much a counter has grown. An absent counter is 0, and one that has decreased has not grown. */

@@ -56,6 +56,8 @@ interface Tracked {
   series: SampleSeries | undefined;
   /** The counters at the baseline, if the queue was created after the replica had caught up. */
   readonly initial: QueueCounters | undefined;
+  /** The expiries that the recent passes have found, if there were any. */
+  expiries?: readonly { readonly pass: number; readonly count: number }[];
 }
 
 /** The samples of one replica. */
@@ -126,12 +128,12 @@ export class QueueSamples {
   }
 
   /**
-   * Adds up a queue's recent samples and what it has counted since. Returns undefined if nothing has failed, except for
-   * a partition, whose deliveries belong to the failure ratio of its queue.
+   * Adds up a queue's recent samples and what it has counted since. Returns undefined if nothing has failed or
+   * expired, except for a partition, whose deliveries belong to the failure ratio of its queue.
    */
   recentFailures(queue: QueueCounters): RecentFailures | undefined {
     const isPartition = queue.parent !== undefined;
-    if (!isPartition && (queue.failures ?? 0) === 0) return undefined;
+    if (!isPartition && (queue.failures ?? 0) + (queue.expiries ?? 0) === 0) return undefined;
     const tracked = this.#queues.get(queue.id);
     if (tracked === undefined && !this.#isNew(queue.id)) return undefined;
     const newest = Math.max(tracked?.seenIn ?? 0, this.#last?.number ?? 0);
@@ -144,6 +146,9 @@ export class QueueSamples {
       deliveries += (received * SAMPLE_INTERVAL_MS) / 1_000_000;
     }
     const recent = { failures: Math.round(failures), deliveries: Math.round(deliveries) };
+    let expiries = increase(tracked?.counters.expiries, queue.expiries) + (initial?.expiries ?? 0);
+    for (const { count } of recentExpiries(tracked, newest)) expiries += count;
+    if (expiries > 0) return { expiries, ...recent };
     return isPartition || recent.failures > 0 ? recent : undefined;
   }
 
@@ -209,13 +214,16 @@ export class QueueSamples {
     const known = this.#queues.get(counters.id);
     const before = known?.counters;
     const initial = this.#last === undefined && this.#isNew(counters.id) ? counters : undefined;
-    const tracked = known ?? { counters, seenIn: pass.number, series: undefined, initial };
+    const tracked: Tracked = known ?? { counters, seenIn: pass.number, series: undefined, initial };
     if (known === undefined) this.#queues.set(counters.id, tracked);
     tracked.counters = counters;
     tracked.seenIn = pass.number;
     pass.after = counters.id;
     const last = this.#last;
     if (last === undefined) return;
+    const count = increase(before?.expiries, counters.expiries);
+    if (count > 0)
+      tracked.expiries = [{ pass: pass.number, count }, ...recentExpiries(tracked, pass.number)];
     // Dividing by whole intervals keeps the area under a chart equal to the count, even if a sample is taken late.
     const elapsedMs = (pass.number - last.number) * SAMPLE_INTERVAL_MS;
     const values = valuesOf(this.#deps.machine, counters, before, elapsedMs);
@@ -233,6 +241,13 @@ export class QueueSamples {
     // If the process was suspended, the values also stand for the samples that it missed.
     tracked.series.record(last.number + 1, values);
   }
+}
+
+function recentExpiries(
+  tracked: Tracked | undefined,
+  newest: number,
+): NonNullable<Tracked["expiries"]> {
+  return tracked?.expiries?.filter(({ pass }) => pass > newest - RECENT_SAMPLES) ?? [];
 }
 
 function numberAt(nowMs: MonotonicMs): number {

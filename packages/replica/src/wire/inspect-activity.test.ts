@@ -34,7 +34,14 @@ const HISTORY: InspectResult = {
   samples: [{ oldestMs: 2 ** 33, failed: 9, ...COUNTS }],
 };
 const OVERVIEW: InspectResult = {
-  overview: { failing: [{ id: queueId(1), failures: 2, deliveries: 3 }], ownerTotal: PLAIN.total },
+  overview: {
+    failing: [
+      { id: queueId(1), failures: 2, deliveries: 3 },
+      { id: queueId(2), failures: 0, deliveries: 4, expiries: 5 },
+      { id: queueId(3), failures: 6, deliveries: 7, expiries: 8 },
+    ],
+    ownerTotal: PLAIN.total,
+  },
   ...PLAIN,
 };
 const WORKERS: InspectResult = {

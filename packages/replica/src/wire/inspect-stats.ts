@@ -66,8 +66,29 @@ const PAGE = struct<Omit<StatsResult, "kind" | "details" | "activity" | "overvie
   queues: list(u16, struct(ROW_FIELDS)),
 });
 
+type Failing = GroupOverview["failing"];
+const FAILING_ROWS = list(u32, struct({ id: QUEUE_ID, failures: u48, deliveries: u48 }));
+
+/**
+ * Puts a row whose `failures` are the expiries before the row of each queue that has any. Release 1.2 uses only the
+ * last row of a queue, so this needs no feature level.
+ */
+function splitExpiries(queues: Failing): Failing {
+  return queues.flatMap(({ expiries, ...row }) =>
+    expiries === undefined ? row : [{ id: row.id, failures: expiries, deliveries: 0 }, row],
+  );
+}
+
+function joinExpiries(rows: Failing): Failing {
+  return rows.flatMap((row, at) => {
+    if (rows[at + 1]?.id === row.id) return [];
+    const before = rows[at - 1];
+    return before?.id === row.id ? { expiries: before.failures, ...row } : row;
+  });
+}
+
 const OVERVIEW = struct<GroupOverview>({
-  failing: list(u32, struct({ id: QUEUE_ID, failures: u48, deliveries: u48 })),
+  failing: mapped(FAILING_ROWS, joinExpiries, splitExpiries),
   ownerTotal: optional(struct(COUNT_FIELDS)),
 });
 

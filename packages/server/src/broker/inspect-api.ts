@@ -170,9 +170,10 @@ export interface QueueStats {
   readonly deletedPerSecond: number;
   /** Deliveries per second that a worker reported as failed or whose lease expired. */
   readonly failedPerSecond: number;
-  /** The failed deliveries and all deliveries in the last 15 minutes. They are absent if none has failed. */
+  /** The failures, deliveries and ended times to live in the last 15 minutes, if anything has failed or expired. */
   readonly recentFailures?: number;
   readonly recentDeliveries?: number;
+  readonly recentExpiries?: number;
   readonly receivesWaiting: number;
   /** The estimated number of workers in the last 30 to 60 seconds. */
   readonly workers: number;

@@ -29,7 +29,7 @@ const PARTITIONING = /^(raftGroup|partitions|isRepartitioning)$/i;
 const LATER_WITH_PARTITIONS = /^(modifiedAtMs|LastModifiedTimestamp|sinceMs)$/;
 /** Estimates from samples, which each leader takes at its own times. */
 const ESTIMATES =
-  /^((sent|received|deleted|failed|published|delivered)PerSecond|recentFailures|workers)$/;
+  /^((sent|received|deleted|failed|published|delivered)PerSecond|recent(Failures|Expiries|Deliveries)|workers)$/;
 /** Timestamps and durations, in milliseconds. */
 const SQS_TIMES = /^kqueuey\.tick$|(Sent|Receive|Started)Timestamp$/;
 const TIMES = /AtMs$|^(since|remaining|expiresIn|nextRuns|lastRun|oldestAge|wait|run|running)Ms$/;
@@ -92,8 +92,8 @@ export function withoutPosition<T extends { reason: string; text: string }>(expl
 }
 
 function isEstimate(field: string, value: unknown): boolean {
-  // The client omits these three if they are 0.
-  if (value === undefined) return ["failedPerSecond", "recentFailures", "workers"].includes(field);
+  // The client omits these if they are 0.
+  if (value === undefined) return /^(failedPerSecond|recent.*|workers)$/.test(field);
   return typeof value === "number" && value >= 0;
 }
 

@@ -6,7 +6,12 @@ import type { QueueDiagnosis } from "@kqueuey/contract";
 import type { AppProcess, StackCluster } from "@kqueuey/stack";
 import { expect, test } from "vitest";
 import { runCommand } from "../../../../packages/cli/src/testing/command-line.ts";
-import type { ClusterClient, CreateQueueOptions } from "../../../../packages/client/src/index.ts";
+import type {
+  ClusterClient,
+  CreateQueueOptions,
+  MessageOptions,
+} from "../../../../packages/client/src/index.ts";
+import { DeadLetter, Postpone, RetryLater } from "../../../../packages/client/src/index.ts";
 import { simulate } from "../../../../packages/stack/src/cluster/stack-cluster.ts";
 
 type Handler = (app: AppProcess, id: string) => unknown;
@@ -16,7 +21,8 @@ interface Stage {
   readonly client: ClusterClient;
   readonly queue: string;
   sleep(ms: number): Promise<void>;
-  send(count: number, delayMs?: number): Promise<unknown>;
+  /** Sends jobs, which all belong to one message group in a FIFO queue. */
+  send(count: number, options?: Omit<MessageOptions, "key">): Promise<unknown>;
   /** Starts a worker process with three slots. */
   work(host: string, handler: Handler): AppProcess;
 }
@@ -27,12 +33,15 @@ interface Situation {
   readonly attributes?: CreateQueueOptions["attributes"];
   readonly stage?: (stage: Stage) => unknown;
   readonly expected?: readonly [kind: QueueDiagnosis["kind"], facts: RegExp];
+  /** Whether the diagnosis describes normal operation, so that the queue needs no attention. */
+  readonly isExpected?: true;
   /** What a new leader reports instead, because it has not seen the cause. */
   readonly symptom?: QueueDiagnosis["kind"];
 }
 
 /** The commands run this long after the start. */
 const CHECK_AT_MS = 200_000;
+const FIFO = { deduplicationScope: "messageGroup", contentBasedDeduplication: false } as const;
 const QUICK_RETRIES = { retry: { initialMs: 10_000, maxMs: 10_000 } };
 
 const hang: Handler = () => new Promise(() => undefined);
@@ -114,12 +123,125 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
     attributes: { limit: { rate: { count: 1, perMs: 3_600_000 } } },
     stage: ({ work }) => work("web-1", take(10)),
     expected: ["limited", /^4 waiting/],
+    isExpected: true,
   },
   "too-few-workers": {
-    jobs: 200,
+    jobs: 400,
     stage: ({ work }) => work("web-1", take(15_000)),
-    expected: ["too_few_workers", /^3 running on web-1; \d+ waiting, which will take about 1\dm/],
+    expected: [
+      "too_few_workers",
+      /^3 running on web-1; \d+ waiting, which will take about [23]\dm/,
+    ],
   },
+  "five-minute-backlog": {
+    jobs: 100,
+    stage: ({ work }) => work("web-1", take(15_000)),
+    expected: ["too_few_workers", /which will take about [45]m/],
+    isExpected: true,
+  },
+  "group-on-hold": {
+    jobs: 0,
+    async stage({ work, send }) {
+      await send(5, { groupId: "customer-7" });
+      work("web-1", () => Promise.reject(new RetryLater("HTTP 429", { holdGroupMs: 3_600_000 })));
+    },
+    expected: ["limited", /waiting/],
+    isExpected: true,
+  },
+  "expiry-without-workers": {
+    jobs: 0,
+    stage: (stage) => sendSteadily(stage, 2, { ttlMs: 30_000 }),
+    expected: ["expiring", /^\d+ recently expired; 0 attempts started/],
+  },
+  "expiry-with-slow-workers": {
+    jobs: 0,
+    stage: (stage) => [
+      stage.work("web-1", take(30_000)),
+      sendSteadily(stage, 20, { ttlMs: 20_000 }),
+    ],
+    expected: ["expiring", /^\d+ recently expired; \d+ attempts started/],
+  },
+  "endless-retries": {
+    jobs: 1,
+    attributes: QUICK_RETRIES,
+    stage: ({ work }) => work("web-1", fail),
+    expected: ["retrying", /^job \S+ has had \d+ attempts: .*database/],
+  },
+  "endless-retries-among-successes": {
+    jobs: 1,
+    attributes: QUICK_RETRIES,
+    stage(stage) {
+      stage.work("web-1", failingFirstJob(new DeadLetter("no sum")));
+      return sendSteadily(stage, 2);
+    },
+    expected: ["retrying", /attempts: .*no sum/],
+  },
+  "most-handlers-hang": {
+    jobs: 1_000,
+    stage: ({ work }) => work("web-1", withSlowCalls([10, 11], hang)),
+    expected: ["hung", /^job \S+ has run for 3m.*took at most /],
+    symptom: "too_few_workers",
+  },
+  "one-handler-hangs": {
+    jobs: 20,
+    stage: (stage) => [stage.work("web-1", withSlowCalls([10], hang)), sendSteadily(stage, 1)],
+    expected: ["hung", /^job \S+ has run for 3m/],
+  },
+  "failing-head.fifo": {
+    jobs: 5,
+    attributes: { attempts: 100, ...QUICK_RETRIES },
+    stage: ({ work }) => work("web-1", fail),
+    expected: ["blocked", /waiting; the oldest job is 3m/],
+  },
+  "postponed-head.fifo": {
+    jobs: 5,
+    stage(stage) {
+      stage.work("web-1", failingFirstJob(new Postpone({ delayMs: 5_000 })));
+      return sendSteadily(stage, 1, { groupId: "other" });
+    },
+    expected: ["blocked", /waiting; the oldest job is 3m/],
+  },
+
+  "advancing-group.fifo": { jobs: 600, stage: ({ work }) => work("web-1", take(1_000)) },
+  "slowly-advancing-group.fifo": { jobs: 50, stage: ({ work }) => work("web-1", take(45_000)) },
+  "delaying.fifo": {
+    jobs: 600,
+    attributes: { delayMs: 30_000 },
+    stage: (stage) => [stage.work("web-1", take(1_000)), sendSteadily(stage, 1)],
+  },
+  "one-longer-job": {
+    jobs: 0,
+    async stage(stage) {
+      let handler = take(20_000);
+      stage.work("web-1", (app, id) => handler(app, id));
+      await stage.send(3);
+      await stage.sleep(CHECK_AT_MS - 100_000);
+      handler = take(130_000);
+      await stage.send(1);
+    },
+  },
+  "a-few-expiries": {
+    jobs: 0,
+    async stage(stage) {
+      await stage.send(10, { ttlMs: 1_000 });
+      await stage.sleep(5_000);
+      stage.work("web-1", take(10));
+      await stage.send(100, { ttlMs: 60_000 });
+    },
+  },
+  "occasional-failures": {
+    jobs: 0,
+    stage(stage) {
+      let calls = 0;
+      stage.work("web-1", (app, id) => ++calls % 10 === 0 && fail(app, id));
+      return sendSteadily(stage, 4);
+    },
+  },
+  "keeping-up": {
+    jobs: 0,
+    stage: (stage) => [stage.work("web-1", take(1_000)), sendSteadily(stage, 4)],
+  },
+  idle: { jobs: 0, stage: ({ work }) => work("web-1", take(10)) },
 
   "first-long-job": { jobs: 1, stage: ({ work }) => work("web-1", take(600_000)) },
   "usual-long-jobs": { jobs: 7, stage: ({ work }) => work("web-1", take(120_000)) },
@@ -133,15 +255,15 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
   },
   "one-poison-job": {
     jobs: 1,
-    attributes: QUICK_RETRIES,
+    attributes: { attempts: 100, ...QUICK_RETRIES },
     stage: ({ work }) => work("web-1", fail),
   },
   "poison-among-delayed-jobs": {
     jobs: 1,
-    attributes: QUICK_RETRIES,
+    attributes: { attempts: 100, ...QUICK_RETRIES },
     async stage({ work, send }) {
       work("web-1", fail);
-      await send(10, 900_000);
+      await send(10, { delayMs: 900_000 });
     },
   },
   "rolling-deploy": {
@@ -166,6 +288,14 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
       handler = take(10);
     },
   },
+  "recovered-long-job": {
+    jobs: 1,
+    attributes: QUICK_RETRIES,
+    stage({ work }) {
+      let attempts = 0;
+      work("web-1", (app, id) => (++attempts <= 10 ? fail : take(600_000))(app, id));
+    },
+  },
   "drained-before-leases-expire": {
     jobs: 0,
     attributes: { attempts: 1 },
@@ -180,12 +310,12 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
       await send(3);
     },
   },
-  "delayed-jobs": { jobs: 0, stage: ({ send }) => send(10, 900_000) },
+  "delayed-jobs": { jobs: 0, stage: ({ send }) => send(10, { delayMs: 900_000 }) },
   "just-due-jobs": {
     jobs: 0,
     async stage({ work, send }) {
       work("web-1", take(20_000));
-      await send(10, CHECK_AT_MS - 5_000);
+      await send(10, { delayMs: CHECK_AT_MS - 5_000 });
     },
   },
   "dead-letters": {
@@ -212,7 +342,8 @@ test.each([
     const situations = Object.entries(SITUATIONS);
     for (const [queue, { attributes }] of situations) {
       const split = attributes?.limit === undefined && queue !== "dead-letters" && { partitions };
-      await client.createQueue(queue, { attributes: { ...attributes, ...split } });
+      const fifo = queue.endsWith(".fifo") && { fifo: FIFO };
+      await client.createQueue(queue, { attributes: { ...attributes, ...split, ...fifo } });
     }
     const staged = situations.map(async ([queue, situation], index) => {
       const stage = stageOf(stack, client, queue, 100 * (index + 1));
@@ -227,7 +358,10 @@ test.each([
       expect
         .soft(diagnosis && [diagnosis.kind, diagnosis.facts], queue)
         .toEqual(expected && [expected[0], expect.stringMatching(expected[1])]);
-      for (const out of [doctor, top, await run("queue", "show", queue)]) {
+      expect.soft(diagnosis?.isExpected, queue).toBe(SITUATIONS[queue]?.isExpected);
+      const isBlocked = diagnosis?.kind === "blocked";
+      expect.soft(doctor.includes(` ${queue} may have a blocked`), queue).toBe(isBlocked);
+      for (const out of [...(isBlocked ? [] : [doctor]), top, await run("queue", "show", queue)]) {
         const shown = new RegExp(`(?:^| )${queue}: (.*?)(?: \\(|\\n).*\\n +next: (.*)`, "m").exec(
           out,
         );
@@ -235,7 +369,10 @@ test.each([
         expect(out).not.toContain("\u001b");
       }
     }
-    const incidents = situations.filter(([, { expected }]) => expected !== undefined);
+    expect(situations.filter(([, { expected }]) => !expected).length).toBeGreaterThanOrEqual(15);
+    const incidents = situations.filter(
+      ([, { expected, isExpected }]) => expected && expected[0] !== "blocked" && !isExpected,
+    );
     expect
       .soft(doctor)
       .toMatch(new RegExp(`^NOTE.*; ${incidents.length} queues need attention\n$`, "s"));
@@ -312,6 +449,29 @@ test("workers omits a worker that has crashed, and does not call a stopped worke
     expect(await commandLineOf(stack)("workers")).toMatch(/^.*\nweb-2:2 +not polling .*\n$/);
   }));
 
+/** Sends `count` jobs every five seconds until the check. */
+async function sendSteadily(
+  { send, sleep }: Stage,
+  ...args: Parameters<Stage["send"]>
+): Promise<void> {
+  for (let ms = 0; ms < CHECK_AT_MS; ms += 5_000) await Promise.all([send(...args), sleep(5_000)]);
+}
+
+/** Returns a handler that takes half a second, except in the calls with these numbers. */
+function withSlowCalls(numbers: readonly number[], slow: Handler): Handler {
+  let calls = 0;
+  return (app, id) => (numbers.includes(calls++) ? slow(app, id) : app.sleep(500));
+}
+
+/** Returns a handler that always throws `error` for the first job that it gets, and finishes all others. */
+function failingFirstJob(error: Error): Handler {
+  let first: string | undefined;
+  return (_, id) => {
+    first ??= id;
+    if (id === first) throw error;
+  };
+}
+
 async function restartRepeatedly(
   { work, sleep }: Stage,
   end: (app: AppProcess) => unknown,
@@ -330,13 +490,19 @@ function stageOf(
   queue: string,
   firstPid: number,
 ): Stage {
-  let pid = firstPid;
+  let [pid, sent] = [firstPid, 0];
   return {
     client,
     queue,
     sleep: (ms) => stack.sleep(ms),
-    send: (length, delayMs = 0) =>
-      client.queue(queue).sendBatch(Array.from({ length }, () => ({ data: "job", delayMs }))),
+    send: (length, options) =>
+      client.queue(queue).sendBatch(
+        Array.from({ length }, () => ({
+          data: "job",
+          ...(queue.endsWith(".fifo") && { groupId: "all", key: `job-${sent++}` }),
+          ...options,
+        })),
+      ),
     work(host, handler) {
       const app = stack.spawn(`${host}:${pid++}`, { hasRenewalThread: true });
       const options = { concurrency: 3, onError: () => undefined };

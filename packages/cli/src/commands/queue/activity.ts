@@ -43,7 +43,7 @@ export async function readActivity(
   // The estimate for a partitioned queue can miss workers that use different partitions.
   const count =
     workerList === undefined ? workers : Math.max(workers ?? 0, workerList.workers.length);
-  const diagnosis = stats && (await diagnoseRow(client, stats, workerList, signal));
+  const diagnosis = stats && (await diagnoseRow(client, stats, workerList, signal)).diagnosis;
   return { workers: count, workerList, diagnosis, history: page?.history };
 }
 

@@ -29,7 +29,7 @@ import { diagnosisLines } from "../../render/workers.ts";
 import { type Activity, readActivity, renderWorkers, withReach, workerPairs } from "./activity.ts";
 import { attributePairs, descriptionToJson } from "./attributes.ts";
 
-type Expiries = Pick<QueueStats, "expired" | "lastExpiredAtMs">;
+type Expiries = Pick<QueueStats, "expired" | "lastExpiredAtMs" | "recentExpiries">;
 
 /** Registers `kqueuey queue show`. */
 export function addQueueShow(parent: Command, context: CliContext): void {
@@ -75,12 +75,14 @@ async function showQueue(
   );
   const group = status?.groups?.find(({ id }) => id === description.raftGroup);
   const placement = group && { leader: group.leader ?? null, replicas: group.replicas };
-  const { expired, lastExpiredAtMs }: Expiries = stats ?? {};
+  const { expired, lastExpiredAtMs, recentExpiries }: Expiries = stats ?? {};
   const deadLetterQueue = description.attributes.deadLetter?.queue;
   const deadLetters =
     stats?.deadLetterCounts ?? countDeadLetters({ name, deadLetterQueue }, () => undefined);
-  const expiries =
-    expired === undefined || lastExpiredAtMs === undefined ? {} : { expired, lastExpiredAtMs };
+  const expiries = {
+    ...(expired !== undefined && lastExpiredAtMs !== undefined && { expired, lastExpiredAtMs }),
+    ...(recentExpiries !== undefined && { recentExpiries }),
+  };
   const { partitions } = description;
   const placed = partitions && { partitions: partitionsToJson(partitions, status) };
   const table = partitions === undefined ? "" : `\n${renderPartitions(partitions, status)}`;
@@ -169,9 +171,13 @@ function renderSubscriptions(subscriptions: readonly Subscription[] = []): strin
   return `\n${renderTable([{ title: "topic" }, { title: "subscription" }], rows)}`;
 }
 
-function expiredPairs({ expired, lastExpiredAtMs }: Expiries): readonly Pair[] {
-  if (expired === undefined || lastExpiredAtMs === undefined) return [];
+function expiredPairs({ expired, lastExpiredAtMs, recentExpiries }: Expiries): readonly Pair[] {
+  const recent: Pair[] = recentExpiries
+    ? [["expired by ttl", `${formatCount(recentExpiries)} in the last 15 minutes`]]
+    : [];
+  if (expired === undefined || lastExpiredAtMs === undefined) return recent;
   return [
+    ...recent,
     ["expired", `${formatCount(expired)} since the node loaded its state`],
     ["last expired", formatTime(lastExpiredAtMs)],
   ];

@@ -91,6 +91,22 @@ test("doctor reports a node's condition with the severity and advice from NODE_C
   expect(out).toMatch(/^FAIL +node 1 +has a full disk\n +next: free disk space/);
 });
 
+test("doctor counts the checks that have passed and keeps its notes, and --all lists everything", async () => {
+  const { url, close } = await startHttpNode((_, response) => void response.end());
+  onTestFinished(close);
+  const t = setUp();
+  t.spy.stubStatus([{ clientUrl: url }], { pausedQueues: ["mail"] });
+  const [folded, all] = [await t.run("doctor"), await t.run("doctor", "--all")];
+  const passed = all.out.match(/^OK /gm)?.length;
+  expect(folded.out.match(/^OK .*/gm)).toEqual([
+    expect.stringContaining(`${passed} checks passed`),
+  ]);
+  expect(folded.out).toMatch(/^NOTE +cluster +paused queues deliver no messages: mail$/m);
+  expect(folded.code).toBe(all.code);
+  const { findings } = JSON.parse((await t.run("doctor", "--json")).out);
+  expect(findings).toContainEqual(expect.objectContaining({ what: "node 1 is the leader" }));
+});
+
 test("doctor warns about dead letters and a blocked group, and notes a queue without consumers", async () => {
   const t = setUp();
   t.spy.stubStatus([{}]);

@@ -32,6 +32,10 @@ const TIMEOUT_MS = 10_000;
 const CLOCK_SKEW_MAX_MS = 2_500;
 const NO_NODE = { id: 0, clientUrl: "" };
 
+interface Options extends ClusterOptions {
+  readonly all?: boolean;
+}
+
 /** Registers `kqueuey doctor`. */
 export function addDoctor(parent: Command, context: CliContext): void {
   const command = parent
@@ -45,13 +49,14 @@ export function addDoctor(parent: Command, context: CliContext): void {
         `Exits with ${EXIT_CODE.refused} if there are warnings, and with ` +
         `${EXIT_CODE.unavailable} if there are critical problems.`,
     );
+  command.option("--all", "list every check that has passed, instead of counting them");
   addClusterOptions(command, [
     "kqueuey doctor",
     "kqueuey doctor --json | jq '.findings[] | select(.severity != \"ok\")'",
-  ]).action((options: ClusterOptions) => runChecks(context, options));
+  ]).action((options: Options) => runChecks(context, options));
 }
 
-async function runChecks(context: CliContext, options: ClusterOptions): Promise<void> {
+async function runChecks(context: CliContext, options: Options): Promise<void> {
   const { status, queueFindings, seesNoQueue } = await withClient(
     context,
     { ...options, timeout: options.timeout ?? TIMEOUT_MS },
@@ -105,11 +110,12 @@ async function runChecks(context: CliContext, options: ClusterOptions): Promise<
   const findings = [...general, ...ofNodes];
   const worst = worstOf(findings);
   const queueNotes = [
-    ...findings.filter(({ diagnosis }) => diagnosis !== undefined),
+    ...findings.filter(({ diagnosis }) => diagnosis !== undefined && !diagnosis.isExpected),
     ...missingQueues,
   ];
   // Scripts select findings by their node, so only the text merges them.
-  const text = renderFindings([...general, ...mergeNodeFindings(ofNodes)], queueNotes);
+  const merged = [...general, ...mergeNodeFindings(ofNodes)];
+  const text = renderFindings(options.all ? merged : foldPassed(merged), queueNotes);
   print(context, options, { json: findingsToJson(findings), text });
   if (worst === "critical") throw new CommandExit(EXIT_CODE.unavailable);
   if (worst === "warning") throw new CommandExit(EXIT_CODE.refused);
@@ -188,6 +194,15 @@ function checkBackup({ nodes }: ClusterStatus, checks: readonly NodeCheck[]): re
   }
   const age = formatShortDuration(Date.now() - Math.max(...times));
   return [{ severity: "ok", where, what: `the last backup was made ${age} ago` }];
+}
+
+/** Replaces the checks that have passed by one line that counts them. Notes stay. */
+function foldPassed(findings: readonly Finding[]): readonly Finding[] {
+  const kept = findings.filter(({ severity, next }) => severity !== "ok" || next !== undefined);
+  const passed = findings.length - kept.length;
+  if (passed < 2) return findings;
+  const what = `${passed} checks passed; kqueuey doctor --all lists them`;
+  return [...kept, { severity: "ok", where: "cluster", what }];
 }
 
 const LABELS = { ok: "OK  ", warning: "WARN", critical: "FAIL" } as const;

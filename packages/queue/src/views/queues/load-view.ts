@@ -115,7 +115,8 @@ export function viewBacklog(core: Core, queueId: QueueId): Backlog {
 }
 
 /** Beyond the page limit, only the first page with an available message is read, and only if nothing was found yet. */
-function waitingSinceOf({ pages, available, inFlight }: QueueState): number {
+function waitingSinceOf({ pages, available, inFlight, fifo, attributes }: QueueState): number {
+  const delaySecondsMax = fifo === undefined ? Infinity : Math.ceil(attributes.delayMs / 1_000);
   let since = Number.POSITIVE_INFINITY;
   if (available + inFlight === 0) return since;
   for (let position = 0; ; position++) {
@@ -125,21 +126,23 @@ function waitingSinceOf({ pages, available, inFlight }: QueueState): number {
       if (Number.isFinite(since) || available === 0) return since;
       if (page.freshCount + page.redeliveredCount + page.groupedReady === 0) continue;
     }
-    if (page.oldestSecond < since) since = Math.min(since, waitingSinceIn(page));
+    if (page.oldestSecond < since) since = Math.min(since, waitingSinceIn(page, delaySecondsMax));
   }
 }
 
 /**
  * An available message that was sent with a delay has waited since the delay ended. That time is not checkpointed and a
- * lease overwrites it, so every other message counts from the time at which it was enqueued.
+ * lease overwrites it, so every other message counts from the time at which it was enqueued. A FIFO message has no
+ * delay but the queue's. A later time comes from its release behind a failed message, which must not reset its age.
  */
-function waitingSinceIn(page: Page): number {
+function waitingSinceIn(page: Page, delaySecondsMax: number): number {
   let since = Number.POSITIVE_INFINITY;
   for (let slot = 0; slot < page.used; slot++) {
     const state = page.state(slot);
     if (state === STATE.dead || state === STATE.delayed) continue;
     const enqueued = page.enqueuedSecond(slot);
-    const due = state === STATE.fresh ? Math.floor(page.visibleAt(slot) / 1_000) : enqueued;
+    const visible = state === STATE.fresh ? Math.floor(page.visibleAt(slot) / 1_000) : enqueued;
+    const due = Math.min(visible, enqueued + delaySecondsMax);
     since = Math.min(since, Math.max(due, enqueued));
     // Dead letters, replacements in slots and delayed messages are not stored in the order of their ages.
     if (since <= page.oldestSecond || (due <= enqueued && page.origin === undefined)) return since;

@@ -1,7 +1,7 @@
 /** Forwards audit records to a queue, so that other systems can consume, archive and search them. */
 
 import { encodeUtf8 } from "@kqueuey/base";
-import { KQueueyError } from "@kqueuey/contract";
+import { AUDIT_SENDER, KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext, NewMessage } from "../../broker/broker.ts";
 import { CallAborter } from "../../broker/call-signal.ts";
 import { randomUuid } from "../../broker/uuids.ts";
@@ -78,7 +78,7 @@ export class AuditQueue {
   async #store(messages: readonly NewMessage[]): Promise<readonly KQueueyError[]> {
     // All attempts share one request id, because an attempt whose response was lost may have stored the records.
     const context = {
-      principal: "cluster",
+      principal: AUDIT_SENDER,
       signal: new CallAborter(),
       requestId: randomUuid(this.#host),
     };

@@ -184,6 +184,7 @@ function sumByQueue(all: readonly QueueStats[]): Map<string, QueueStats> {
     const recent = {
       recentFailures: (known.recentFailures ?? 0) + (stats.recentFailures ?? 0),
       recentDeliveries: (known.recentDeliveries ?? 0) + (stats.recentDeliveries ?? 0),
+      recentExpiries: (known.recentExpiries ?? 0) + (stats.recentExpiries ?? 0),
     };
     sums.set(queue, { ...sum, ...limit, ...recent, queue, isPaused, deadLetterQueue, workers });
   }
@@ -287,9 +288,9 @@ function toPage(deps: QueueStatsDeps, group: GroupId, result: StatsResult): Grou
   const activityById = new Map(result.activity?.queues.map((queue) => [queue.id, queue]));
   const { failing, ownerTotal } = result.overview ?? {};
   const recentById = new Map(
-    failing?.map(({ id, failures, deliveries }) => [
+    failing?.map(({ id, failures, deliveries, expiries = 0 }) => [
       id,
-      { recentFailures: failures, recentDeliveries: deliveries },
+      { recentFailures: failures, recentDeliveries: deliveries, recentExpiries: expiries },
     ]),
   );
   const statsOf = (
@@ -332,10 +333,10 @@ function toPage(deps: QueueStatsDeps, group: GroupId, result: StatsResult): Grou
   };
 }
 
-/** A partition without failures reports its deliveries too, but they matter only if another partition has failures. */
+/** Every partition reports its deliveries, but they matter only if some partition has failures or expiries. */
 function withoutHealthyDeliveries(stats: QueueStats): QueueStats {
-  const { recentFailures = 0, recentDeliveries: _, ...others } = stats;
-  return recentFailures > 0 ? stats : others;
+  const { recentFailures = 0, recentExpiries = 0, recentDeliveries: _, ...others } = stats;
+  return recentFailures + recentExpiries > 0 ? stats : others;
 }
 
 function limitOf(activity: QueueActivity | undefined): Pick<QueueStats, "limitedBy"> {
