@@ -99,7 +99,7 @@ test("the console shows what needs attention, finds an order in every queue, and
   await region("Workers")
     .getByRole("row")
     .filter({ hasText: WORKER })
-    .getByRole("cell", { name: "1", exact: true })
+    .getByRole("cell", { name: "billing 1", exact: true })
     .waitFor();
   await page.getByRole("tab", { name: "Dead letters 1" }).click();
   await page.getByRole("button", { name: "Purge …" }).click();

@@ -56,12 +56,18 @@ test("the Workers page lists the visible workers as text, and leads to the job t
     .getByRole("cell");
   await cells.first().waitFor();
   const time = expect.stringMatching(/^\d+ (s|min|h)/);
-  const expected = [ESCAPED, "2 d ago", queue, "1 of 4", time, "1connection refused"];
+  const expected = [
+    "busy",
+    `${ESCAPED}started 2 d ago`,
+    `${queue} 1 of 4`,
+    time,
+    "1connection refused",
+  ];
   expect(await cells.allTextContents()).toEqual(expected);
   expect(await page.getByText("payroll").count()).toBe(0);
   await checkLayout(page, "workers");
 
-  await cells.nth(4).getByRole("link").click();
+  await cells.nth(3).getByRole("link").click();
   const holder = page.getByText(/running for /i).filter({ hasText: `on ${ESCAPED}:7` });
   await holder.first().waitFor();
   const attempt = (hasText: string) => page.getByRole("listitem").filter({ hasText });
@@ -74,6 +80,35 @@ test("the Workers page lists the visible workers as text, and leads to the job t
   await page.getByText("1 job running, and none has finished recently").waitFor();
   await cells.first().waitFor();
   await checkLayout(page, "running");
+});
+
+test("the Workers page has a worker's figures per queue, and fits a phone without scrolling", async () => {
+  for (const queue of ["shop-small", "shop-large"]) await createQueue(queue, 2);
+  for (const queue of ["shop-small", "shop-large", "shop-large"]) await start(queue, "web-9");
+  const page = await open("/workers");
+  const row = page.getByRole("row").filter({ hasText: "web-9:7" });
+  await row.getByText("shop-large 2 of 4").waitFor();
+  await row.getByText("shop-small 1 of 4").waitFor();
+  await page.setViewportSize({ width: 390, height: 800 });
+  const table = 'document.querySelector(".scrollable-table")';
+  expect(await page.evaluate(`${table}.scrollWidth - ${table}.clientWidth`)).toBe(0);
+});
+
+test("a queue's page names its expired jobs, its paused schedule and a job that fails without end", async () => {
+  const queue = "shop-codes";
+  await createQueue(queue, 1);
+  for (let attempt = 0; attempt < 10; attempt++)
+    await fail(queue, "web-1", { delayMs: attempt < 9 ? 0 : 600_000 });
+  const definition = { everyMs: 3_600_000, message: { text: "reconcile" } };
+  await api("JobService/PutSchedule", { queue, name: "hourly", definition });
+  await api("JobService/PauseSchedule", { queue, name: "hourly" });
+  const page = await open(`/queues/${queue}`);
+  await page.getByText("Paused schedules: hourly").waitFor();
+  await page.getByText("has had 10 attempts: connection refused").waitFor();
+  const messages = Array.from({ length: 8 }, () => ({ text: "code", job: { ttlMs: 1 } }));
+  await api("QueueService/Send", { queue, messages });
+  await page.getByText(`${queue}: most jobs expire`).waitFor();
+  await page.locator(".figure").filter({ hasText: "Expired8in 15 min" }).waitFor();
 });
 
 test("the overview and every tab of a queue give the same diagnosis", async () => {

@@ -14,7 +14,8 @@ import { type Line, TimeChart } from "./time-chart.tsx";
 const RATES: readonly Line[] = [
   { label: "Sent", series: "sent", of: (point) => point.sent },
   { label: "Received", series: "received", of: (point) => point.received },
-  { label: "Acknowledged", series: "deleted", of: (point) => point.deleted },
+  // Besides acknowledgements, this counts the messages that expired, were cancelled or became dead letters.
+  { label: "Removed", series: "deleted", of: (point) => point.deleted },
   { label: "Failed", series: "failed", of: (point) => point.failed },
 ];
 
@@ -70,6 +71,11 @@ export function StatsPanel({ label, queue, stats, queueCount }: StatsPanelProps)
         >
           {stats === undefined ? "–" : <FailureRate percent={failedPercentOf(stats)} />}
         </Stat>
+        {stats !== undefined && stats.recentExpiries > 0 && (
+          <Stat name="Expired" note="in 15 min">
+            {count(stats.recentExpiries)}
+          </Stat>
+        )}
         {stats?.deadLetterQueue !== undefined && (
           <Stat name="Dead letters">
             <Link to={{ page: "queue", queue, tab: "dead-letters" }}>

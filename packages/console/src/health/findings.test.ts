@@ -1,6 +1,11 @@
 /** Tests the findings that the console derives from the cluster status and queue statistics. */
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
-import { type NodeStatusSchema, QueueStatsSchema, StatusResponseSchema } from "@kqueuey/contract";
+import {
+  AUDIT_SENDER,
+  type NodeStatusSchema,
+  QueueStatsSchema,
+  StatusResponseSchema,
+} from "@kqueuey/contract";
 import { describe, expect, test } from "vitest";
 import { clusterFindings, queueFindings } from "./findings.ts";
 
@@ -60,6 +65,27 @@ describe("clusterFindings", () => {
   });
 });
 
+test("a limit at work ranks below a missing worker, and the audit queue needs no worker", () => {
+  const old = { available: 5, oldestMs: 300_000n };
+  const queues = [
+    { queue: "limited", ...old, workers: 1, limitedBy: "rate" },
+    { queue: "audit", ...old },
+    { queue: "forgotten", ...old },
+  ].map((stats) => create(QueueStatsSchema, stats));
+  const first = { id: "1", state: "ready", sender: AUDIT_SENDER, receiveCount: 0, sentAtMs: 0 };
+  const listOf = (attributes: object) => ({
+    peeked: { states: "all", atMs: 0, messages: [{ ...first, attributes }] },
+  });
+  const lists = new Map([
+    ["audit", listOf([])],
+    ["forgotten", listOf([{ name: "kqueuey.schedule" }])],
+  ]);
+  expect(queueFindings(queues, lists).map(({ title }) => title)).toEqual([
+    "forgotten: no worker is receiving",
+    "limited: the queue is held back by its rate limit",
+  ]);
+});
+
 test("queues whose messages are not being delivered are reported, most severe first", () => {
   const busy = { available: 5, oldestMs: 300_000n, receivedPerSecond: 4 };
   const queues = [
@@ -71,7 +97,7 @@ test("queues whose messages are not being delivered are reported, most severe fi
     { queue: "held", available: 1, isPaused: true },
   ].map((stats) => create(QueueStatsSchema, stats));
   const dead = new Set(["forgotten-dead"]);
-  expect(queueFindings(queues, new Map(), dead)).toMatchObject([
+  expect(queueFindings(queues, new Map([["mail.fifo", {}]]), dead)).toMatchObject([
     {
       title: "forgotten-dead holds 5 dead letters",
       advice: "Check why they failed, then redrive them.",

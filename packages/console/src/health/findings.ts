@@ -28,6 +28,8 @@ export interface Finding {
   readonly title: string;
   readonly facts?: string;
   readonly advice: string;
+  /** Set for a note about normal operation, which is ranked below all others. */
+  readonly isExpected?: true;
   /** The page with the details. */
   readonly route: Route;
 }
@@ -36,7 +38,7 @@ const CLUSTER: Route = { page: "cluster" };
 
 const ORDER: readonly Severity[] = ["critical", "warning", "info"];
 /** The causes that are often intended. */
-const NOTES: readonly QueueDiagnosis["kind"][] = ["paused", "limited", "no_worker"];
+const NOTES: readonly QueueDiagnosis["kind"][] = ["paused", "no_worker"];
 
 /** Returns the problems of the cluster and its nodes, most severe first. */
 export function clusterFindings(status: StatusResponse): readonly Finding[] {
@@ -189,11 +191,15 @@ function queueFinding(
       route: { page: "queue", queue: owner ?? queue, tab: "dead-letters" },
     };
   }
-  const diagnosis = diagnoseQueue(stats, workers.get(queue)?.value);
-  if (diagnosis === undefined) return undefined;
-  const { kind, cause, facts, next } = diagnosis;
+  const { value, peeked } = workers.get(queue) ?? {};
+  const diagnosis = diagnoseQueue(stats, value, peeked?.messages);
+  // The statistics of a group that advances look like those of a blocked one, so wait for the other evidence.
+  if (diagnosis === undefined || (diagnosis.kind === "blocked" && !workers.has(queue)))
+    return undefined;
+  const { kind, cause, facts, next, isExpected } = diagnosis;
   return {
-    severity: NOTES.includes(kind) ? "info" : "warning",
+    ...(isExpected && { isExpected }),
+    severity: isExpected || NOTES.includes(kind) ? "info" : "warning",
     title: escapeDisplayControls(`${queue}: ${cause}`),
     facts: escapeDisplayControls(facts),
     advice: escapeDisplayControls(`Next: ${next}`),
@@ -202,5 +208,7 @@ function queueFinding(
 }
 
 function sorted(findings: readonly Finding[]): readonly Finding[] {
-  return findings.toSorted((a, b) => ORDER.indexOf(a.severity) - ORDER.indexOf(b.severity));
+  const rankOf = ({ severity, isExpected }: Finding): number =>
+    isExpected ? ORDER.length : ORDER.indexOf(severity);
+  return findings.toSorted((a, b) => rankOf(a) - rankOf(b));
 }

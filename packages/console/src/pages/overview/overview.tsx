@@ -111,7 +111,7 @@ interface HealthSummaryProps {
 function HealthSummary({ status, isCurrent, backlogs, suspects }: HealthSummaryProps): ReactNode {
   const problems = clusterFindings(status);
   const examined = suspects.slice(0, BACKLOGS_EXAMINED_MAX).map(({ queue }) => queue);
-  const findings = queueFindings(suspects, useWorkerLists(examined, WORKERS_EVERY_MS));
+  const findings = queueFindings(suspects, useWorkerLists(examined, WORKERS_EVERY_MS, suspects));
   const shown = findings.slice(0, QUEUE_FINDINGS_SHOWN);
   const more = findings.length - shown.length + (backlogs?.omitted ?? 0);
   const ofTopics = useTopicFindings();

@@ -54,7 +54,7 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
   );
   const { value, problem, refresh } = useStream(watch, read);
   const needsWorkers = tab === "now" || value?.stats.some(mayNeedDiagnosis);
-  const workers = useWorkerLists(needsWorkers ? [queue] : [], WORKERS_EVERY_MS);
+  const workers = useWorkerLists(needsWorkers ? [queue] : [], WORKERS_EVERY_MS, value?.stats);
   const above = <Link to={{ page: "queues" }}>Queues</Link>;
   if (value === undefined) {
     return (

@@ -7,6 +7,7 @@ import { plural } from "../../text/format.ts";
 import { DeliveryStatus } from "./delivery-status.tsx";
 import { MessageGroups } from "./message-groups.tsx";
 import { Partitions } from "./partitions.tsx";
+import { PausedSchedules } from "./paused-schedules.tsx";
 import { QueuePlacement } from "./queue-placement.tsx";
 import { QueueTopics } from "./queue-topics.tsx";
 import { TimingCharts } from "./timing-charts.tsx";
@@ -31,6 +32,7 @@ export function StatsTab({ description, stats, workers }: StatsTabProps): ReactN
   const hasHistory = (description.attributes?.jobs?.historyMs ?? 0) > 0;
   return (
     <>
+      {(description.jobs?.schedules ?? 0) > 0 && <PausedSchedules queue={queue} />}
       <StatsPanel label="Statistics" queue={queue} stats={stats[0]} />
       {mayRead && <Workers {...workers} />}
       {description.topics && <QueueTopics queue={queue} totals={description.topics} />}

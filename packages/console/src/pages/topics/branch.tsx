@@ -68,6 +68,9 @@ function Target({
             {plural(deadLetters, "dead letter")}
           </Link>
         )}
+        {counts && matchesNothing(counts) && (
+          <span className="tag tag--warn">nothing has matched</span>
+        )}
         {isDraining && <span className="tag">unsubscribed</span>}
         {envelope && <span className="tag">SNS envelope</span>}
       </div>
@@ -84,6 +87,11 @@ function Target({
       )}
     </div>
   );
+}
+
+function matchesNothing(counts: SubscriptionCounts): boolean {
+  const { filtered, delivered, backlog, deadLettered, dropped } = counts;
+  return filtered > 0n && delivered + backlog + deadLettered + dropped === 0n;
 }
 
 function Counts({ counts }: { readonly counts: SubscriptionCounts }): ReactNode {

@@ -1,7 +1,9 @@
 /** The console's page for the workers of all queues. */
+import { BACKLOGS_EXAMINED_MAX } from "@kqueuey/contract";
 import { type ReactNode, useCallback, useState } from "react";
 import { inspectApi } from "../../api/clients.ts";
 import { usePolling } from "../../api/live.ts";
+import { useWorkerLists } from "../../api/worker-lists.ts";
 import { Empty, Loading } from "../../components/notice.tsx";
 import { Pager } from "../../components/pager.tsx";
 import { Page } from "../page.tsx";
@@ -18,13 +20,16 @@ export function AllWorkers(): ReactNode {
     [after],
   );
   const { value, problem } = usePolling(load, REFRESH_MS);
+  // The list adds up the figures of a worker's queues, so those of each queue come from the queue's own list.
+  const shared = new Set(value?.workers.flatMap(({ queues }) => (queues.length > 1 ? queues : [])));
+  const lists = useWorkerLists([...shared].slice(0, BACKLOGS_EXAMINED_MAX), 2 * REFRESH_MS);
   // The previous page stays visible while the next one loads.
   const nextAfter = value?.nextAfter === after ? undefined : value?.nextAfter;
   return (
     <Page title="Workers">
       <section className="panel" aria-label="All workers">
         {(value === undefined || problem) && <Loading text="Loading workers …" problem={problem} />}
-        <WorkerTable workers={value?.workers ?? []} />
+        <WorkerTable workers={value?.workers ?? []} lists={lists} />
         {value?.workers.length === 0 && (
           <Empty title="No workers">
             <p>No worker has recently received from a queue that you may inspect.</p>

@@ -1,14 +1,27 @@
 /** The table of workers, which the Workers page and the queue page share. */
-import { escapeDisplayControls, type QueueWorker, type RunningJob } from "@kqueuey/contract";
+import {
+  escapeDisplayControls,
+  isLiveWorker,
+  type QueueWorker,
+  type RunningJob,
+  stateOfWorker,
+} from "@kqueuey/contract";
 import type { ReactNode } from "react";
+import type { WorkerLists } from "../../api/worker-lists.ts";
 import { Link } from "../../components/link.tsx";
 import { ScrollableTable } from "../../components/scrollable-table.tsx";
 import { age, count, duration, plural } from "../../text/format.ts";
 
-const COLUMNS = ["Worker", "Host", "Started", "Queues", "Running", "Oldest job", "Recent failures"];
+const COLUMNS = ["Worker", "State", "Host", "Running", "Oldest job", "Recent failures"];
+
+interface WorkerTableProps {
+  readonly workers: readonly QueueWorker[];
+  /** The lists of single queues, which have the figures per queue of the workers that serve several. */
+  readonly lists?: WorkerLists;
+}
 
 /** Shows one row per worker. */
-export function WorkerTable({ workers }: { readonly workers: readonly QueueWorker[] }): ReactNode {
+export function WorkerTable({ workers, lists }: WorkerTableProps): ReactNode {
   if (workers.length === 0) return null;
   return (
     <ScrollableTable className="groups workers">
@@ -21,7 +34,7 @@ export function WorkerTable({ workers }: { readonly workers: readonly QueueWorke
           ))}
         </tr>
       </thead>
-      <tbody>{workers.map(rowOf)}</tbody>
+      <tbody>{workers.map((worker) => rowOf(worker, lists))}</tbody>
     </ScrollableTable>
   );
 }
@@ -32,35 +45,44 @@ export function JobLink({ queue, messageId: id, runningMs }: RunningJob): ReactN
   return id === "" ? time : <Link to={{ page: "message", queue, id }}>{time}</Link>;
 }
 
-function rowOf(worker: QueueWorker): ReactNode {
-  const { name, startedAgoMs, running, concurrency, aborted, oldestJob, recentFailures } = worker;
-  // Below feature level 9, the cluster reports only whether a worker is busy.
-  const isCounted = worker.queues.length > 0;
+function rowOf(worker: QueueWorker, lists: WorkerLists | undefined): ReactNode {
+  const { name, queues, startedAgoMs, aborted, oldestJob, recentFailures } = worker;
+  const partOf = (queue: string): QueueWorker | undefined =>
+    queues.length === 1
+      ? worker
+      : lists?.get(queue)?.value?.workers.find((each) => each.name === name);
   return (
     <tr key={name}>
       <th scope="row">
         <code>{escapeDisplayControls(name)}</code>
         <small>seen {age(Number(worker.lastSeenAgoMs))} ago</small>
       </th>
-      <td>{escapeDisplayControls(worker.host) || "unknown"}</td>
-      <td>{startedAgoMs === undefined ? "unknown" : `${age(Number(startedAgoMs))} ago`}</td>
-      <td>
-        {worker.queues.map((queue) => (
-          <Link key={queue} to={{ page: "queue", queue, tab: "now" }}>
-            {queue}
-          </Link>
-        ))}
-      </td>
-      <td>
-        {worker.isBusy && !isCounted ? "busy" : count(running)}
-        {concurrency !== undefined && ` of ${count(concurrency)}`}
+      <td data-label="State">
+        <span className={isLiveWorker(worker) ? "tag" : "tag tag--warn"}>
+          {stateOfWorker(worker)}
+        </span>
         {aborted > 0 && <small>{plural(aborted, "slot")} held after cancellation</small>}
       </td>
-      <td>{oldestJob === undefined ? "–" : <JobLink {...oldestJob} />}</td>
-      <td>
+      <td data-label="Host">
+        {escapeDisplayControls(worker.host) || "unknown"}
+        {startedAgoMs !== undefined && <small>started {age(Number(startedAgoMs))} ago</small>}
+      </td>
+      <td data-label="Running">
+        {queues.map((queue) => (
+          <div key={queue}>
+            <Link to={{ page: "queue", queue, tab: "now" }}>{queue}</Link> {loadOf(partOf(queue))}
+          </div>
+        ))}
+      </td>
+      <td data-label="Oldest job">{oldestJob === undefined ? "–" : <JobLink {...oldestJob} />}</td>
+      <td data-label="Recent failures">
         {recentFailures === 0 ? "–" : <strong className="alarm">{count(recentFailures)}</strong>}
         {recentFailures > 0 && <small>{escapeDisplayControls(worker.lastFailure)}</small>}
       </td>
     </tr>
   );
+}
+
+function loadOf(worker: QueueWorker | undefined): string {
+  return [worker?.running ?? [], worker?.concurrency ?? []].flat().map(count).join(" of ");
 }
