@@ -60,6 +60,7 @@ import {
   type RulesOf,
 } from "./validation/arguments.ts";
 import type { DataSchema, InvalidMessage } from "./validation/data-schema.ts";
+import { withoutIndex } from "./validation/unknown-options.ts";
 import { batchDefinitionOf } from "./worker/batches/batch-handler.ts";
 import { DeadLetters } from "./worker/dead-letters.ts";
 import { iterateMessages } from "./worker/message-iterator.ts";
@@ -200,8 +201,8 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
     };
   }
 
-  send(message: NewMessage, options?: CallOptions): Promise<Sent> {
-    return this.#producer.send(message, options);
+  send(message: NewMessage, options?: CallOptions, list?: unknown): Promise<Sent> {
+    return this.#producer.send(message, withoutIndex(options, list));
   }
 
   sendTyped(schema: DataSchema, message: NewMessage, options?: CallOptions): Promise<Sent> {

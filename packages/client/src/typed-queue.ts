@@ -23,6 +23,7 @@ import { serialiseAll, serialiseMessage } from "./producer/typed-messages.ts";
 import type { ClientQueue } from "./queue.ts";
 import { checkMessageCollection } from "./validation/arguments.ts";
 import type { DataSchema } from "./validation/data-schema.ts";
+import { withoutIndex } from "./validation/unknown-options.ts";
 
 /** A thin wrapper that adds a schema to the queue's plain handle and shares everything else with it. */
 export class TypedQueue extends BaseQueue implements QueueHandle {
@@ -37,8 +38,8 @@ export class TypedQueue extends BaseQueue implements QueueHandle {
     this.#schema = schema;
   }
 
-  send(message: NewMessage, options?: CallOptions): Promise<Sent> {
-    return this.#queue.sendTyped(this.#schema, message, options);
+  send(message: NewMessage, options?: CallOptions, list?: unknown): Promise<Sent> {
+    return this.#queue.sendTyped(this.#schema, message, withoutIndex(options, list));
   }
 
   async sendBatch(

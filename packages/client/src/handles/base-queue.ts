@@ -39,6 +39,7 @@ import {
   type Rule,
   type RulesOf,
 } from "../validation/arguments.ts";
+import { withoutIndex } from "../validation/unknown-options.ts";
 import { cancelMessage, redriveMessage, rescheduleMessage } from "./message-changes.ts";
 
 const COMPLETION: RulesOf<Completion> = {
@@ -100,7 +101,12 @@ export abstract class BaseQueue {
     return this.#deps.results.get(target, options);
   }
 
-  async call<Result>(message: NewMessage, options: CallOptions = {}): Promise<JobResult<Result>> {
+  async call<Result>(
+    message: NewMessage,
+    given: CallOptions = {},
+    list?: unknown,
+  ): Promise<JobResult<Result>> {
+    const options = withoutIndex(given, list) ?? {};
     rejectMessageOptions(options);
     return this.#deps.results.call((kept, limits) => this.send(kept, limits), message, options);
   }

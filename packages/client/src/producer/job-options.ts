@@ -2,7 +2,14 @@
 import { type HotJobOptions, JOB_LIMITS, KQueueyError } from "@kqueuey/contract";
 import type { JobOptions } from "../api/new-message.ts";
 import { type Requirement, requires } from "../compatibility/requirements.ts";
-import { checkValues, integerInRange, isId, oneOf, type RulesOf } from "../validation/arguments.ts";
+import {
+  checkValues,
+  integerInRange,
+  isId,
+  oneOf,
+  type RulesOf,
+  roundUp,
+} from "../validation/arguments.ts";
 import { warnOnce } from "../validation/unknown-options.ts";
 
 /** What a call requires if one of its messages has `replace: false`. */
@@ -73,9 +80,9 @@ function asksForUniqueness(replace: unknown, slot: string | undefined): boolean 
   return false;
 }
 
-/** Converts a number that was given as text, as from an environment variable. */
+/** Converts a number that was given as text, as from an environment variable, and rounds up a fraction. */
 function numeric(value: number | undefined): number | undefined {
-  return typeof value === "string" && /^\d+$/.test(value) ? Number(value) : value;
+  return typeof value === "string" && /^\d+$/.test(value) ? Number(value) : roundUp(value);
 }
 
 /**

@@ -28,10 +28,11 @@ import {
   isTraceHeader,
   type RulesOf,
   rejectMisplacedOptions,
+  roundUp,
   validOptionsIn,
 } from "../validation/arguments.ts";
 import { InvalidMessage, jsonOf } from "../validation/data-schema.ts";
-import { warnOnce, warnUnknownOptions } from "../validation/unknown-options.ts";
+import { warnNotStored, warnOnce } from "../validation/unknown-options.ts";
 import { epochMsOf, isTime, wallMsOf } from "./due-time.ts";
 import { JOB_OPTIONS, jobOptionsOf } from "./job-options.ts";
 
@@ -66,8 +67,9 @@ const OPTIONS: RulesOf<Omit<MessageOptions, keyof JobOptions>> = {
   at: isTime,
   traceHeader: isTraceHeader,
   groupId: isId,
-  deduplicationId: isId,
+  // `key` is checked first, because `deduplicationId` defaults to it.
   key: isId,
+  deduplicationId: isId,
   attributes: checkedLater,
 };
 const ALL_OPTIONS = { ...OPTIONS, ...JOB_OPTIONS };
@@ -78,7 +80,7 @@ const MESSAGE: RulesOf<BodyMessage> = {
   replace: checkedLater,
 };
 const IGNORED_BECAUSE = {
-  data: "a message has either data or a body, and this one has a body",
+  data: "it was not stored, because the message also has a body; to store both, send { data: { body, data } }",
   key: "it must be 1 to 128 characters without control characters, on a message without deduplicationId",
 };
 
@@ -103,12 +105,12 @@ export function toOutgoingMessage(
   if (input instanceof InvalidMessage) throw input.error;
   // A received message has many other properties, and reading its `data` may throw.
   const isForwarded = "receiptHandle" in input;
-  if (!isForwarded && !hasOnlyContent(input)) warnUnknownOptions("a message", input, MESSAGE);
   const options = input.body === undefined ? input : withoutForeignOptions(input, queue.timers);
   checkMessageOptions(options);
   const { traceHeader, groupId, key, deduplicationId = key } = options;
   const delayMs = delayOf(options, queue.timers);
   const body = bodyOf(input);
+  if (!isForwarded && !hasOnlyContent(input)) warnNotStored("a message", input, MESSAGE);
   if (!isForwarded && input.body !== undefined && input.data !== undefined) warnIgnored("data");
   if (queue.isFifo) checkFifo({ groupId, delayMs }, queue);
   const attributes = input.attributes === undefined ? undefined : attributesOf(input.attributes);
@@ -136,7 +138,10 @@ export function checkMessageOptions(options: MessageOptions): void {
   const hasIds = groupId !== undefined || key !== undefined || deduplicationId !== undefined;
   const isTraceValid = traceHeader === undefined || isTraceHeader(traceHeader) === undefined;
   if (delayMs === undefined && at === undefined && !hasIds && isTraceValid) return;
-  checkValues({ delayMs, at, traceHeader, groupId, key, deduplicationId }, OPTIONS);
+  checkValues(
+    { delayMs: roundUp(delayMs), at, traceHeader, groupId, key, deduplicationId },
+    OPTIONS,
+  );
   if (key !== undefined && deduplicationId !== key) {
     throw new KQueueyError("INVALID_ARGUMENT", "key and deduplicationId are aliases: set only one");
   }
@@ -174,7 +179,7 @@ export function rejectMessageOptions(options: unknown): void {
 
 /** Returns the delay that `delayMs` or `at` asks for. Throws INVALID_ARGUMENT if `at` is too far away. */
 export function delayOf({ delayMs, at }: MessageOptions, timers: Timers): number | undefined {
-  if (at === undefined) return delayMs;
+  if (at === undefined) return roundUp(delayMs);
   const untilMs = Math.max(0, Math.ceil(epochMsOf(at) - wallMsOf(timers)));
   if (untilMs <= RELAXED_LIMITS.messageDelayMs.max) return untilMs;
   const text = `at is ${new Date(at).toISOString()}; it must be within 366 days from now`;

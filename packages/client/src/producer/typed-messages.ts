@@ -5,6 +5,7 @@ import type { NewMessage } from "../api/new-message.ts";
 import { isBytes } from "../async/is-bytes.ts";
 import { describeValue } from "../validation/arguments.ts";
 import { type DataSchema, InvalidMessage } from "../validation/data-schema.ts";
+import { warnNotStored } from "../validation/unknown-options.ts";
 import { checkMessageOptions } from "./outgoing-message.ts";
 
 /** Converts one message. Throws INVALID_MESSAGE, or rejects with it if the schema is asynchronous. */
@@ -20,6 +21,8 @@ export function serialiseMessage(
   }
   const { data, ...options } = message;
   checkMessageOptions(options);
+  if (message.body !== undefined && !("receiptHandle" in message))
+    warnNotStored("a message", { body: message.body }, {});
   const json = schema.write(data);
   return typeof json === "string"
     ? { ...options, body: json }

@@ -6,6 +6,7 @@ import type { Producer } from "../producer/producer.ts";
 import { serialiseAll, serialiseMessage } from "../producer/typed-messages.ts";
 import { checkMessageCollection } from "../validation/arguments.ts";
 import type { DataSchema } from "../validation/data-schema.ts";
+import { withoutIndex } from "../validation/unknown-options.ts";
 import type { TopicAdmin } from "./topic-admin.ts";
 
 type QueueOrName = string | { readonly name: string };
@@ -24,7 +25,8 @@ export class ClientTopic implements TopicHandle {
     this.#schema = schema;
   }
 
-  publish(message: NewMessage, options?: CallOptions): Promise<Sent> {
+  publish(message: NewMessage, given?: CallOptions, list?: unknown): Promise<Sent> {
+    const options = withoutIndex(given, list);
     if (this.#schema === undefined) return this.#producer.send(message, options);
     return this.#producer.sendTyped(this.#schema, message, options);
   }

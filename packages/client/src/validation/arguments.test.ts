@@ -195,10 +195,7 @@ test("each unknown option causes one warning, with a suggestion if a known optio
   }
   emitted.mockRestore();
   expect(warnings).toEqual([
-    "a message has no option delay: did you mean delayMs?",
-    expect.stringContaining(
-      "a message has no option weight: valid options are data, body, delayMs, at,",
-    ),
+    "the properties delay, weight of a message were not stored: to store a value, put it into the message's data, as in { data: { delay } }; did you mean delayMs?",
     "receive has no option max: did you mean maxMessages?",
     "work has no option concurency: did you mean concurrency?",
     "retry has no option initial: did you mean initialMs?",

@@ -17,7 +17,7 @@ import {
 import type { CallOptions, ExtendOptions, ReleaseOptions } from "../api/types.ts";
 import { isBytes } from "../async/is-bytes.ts";
 import { isPromiseLike } from "../async/promise-like.ts";
-import { warnUnknownOptions } from "./unknown-options.ts";
+import { warnNotStored, warnOnce, warnUnknownOptions } from "./unknown-options.ts";
 
 /** Returns undefined if `value` is valid, and otherwise a description of what is expected. */
 export type Rule = (value: unknown) => string | undefined;
@@ -33,6 +33,8 @@ export const checkedLater: Rule = () => undefined;
 
 /** The calls with options of their own whose only required argument can come from `Array.prototype.map`. */
 const MAPPED_CALLS = new Set(["queue", "createQueue", "sendBatch", "startMoveTask"]);
+/** The calls whose options are where other job libraries expect the job's data. */
+const SENDING_CALLS = new Set(["send", "publish", "call"]);
 const SHOWN_LENGTH_MAX = 60;
 const TRACE_HEADER_LENGTH_MAX = 1_024;
 
@@ -90,6 +92,12 @@ export function checkOptions<Options extends object>(
   options: Options,
   rules: Rules,
 ): Partial<Options> {
+  const isSending = SENDING_CALLS.has(call);
+  if (isSending && typeof options === "number")
+    warnOnce(
+      `the number in the second argument of ${call} was not stored`,
+      () => "to store a value, put it into the message's data, as in { data: 7 }",
+    );
   // `names.map(client.deleteQueue.bind(client))` passes an index in place of the options.
   if (typeof options === "number" && (rules === CALL_RULES || MAPPED_CALLS.has(call))) return {};
   if (!isRecord(options)) {
@@ -97,13 +105,15 @@ export function checkOptions<Options extends object>(
   }
   const normalised = normalise(options, rules);
   checkValues(normalised, rules);
-  warnUnknownOptions(call, normalised, rules);
+  if (isSending) warnNotStored(`the second argument of ${call}`, normalised, rules);
+  else warnUnknownOptions(call, normalised, rules);
   return normalised;
 }
 
 /**
  * Converts the values that JavaScript programs commonly pass and that release 0.1.0 accepted: `null` for an omitted
- * value, and a numeric string, as from an environment variable. Returns `values` itself if nothing needs converting.
+ * value, and a numeric string, as from an environment variable. It also rounds up a duration that must be a whole
+ * number. Returns `values` itself if nothing needs converting.
  */
 export function normalise<Values extends Readonly<Record<string, unknown>>>(
   values: Values,
@@ -113,14 +123,22 @@ export function normalise<Values extends Readonly<Record<string, unknown>>>(
   for (const name in rules) {
     const value = values[name];
     const rule = rules[name];
+    const number = isNumericString(value) ? Number(value) : value;
+    const converted =
+      name.endsWith("Ms") && rule?.(number) !== undefined ? roundUp(number) : number;
     const needsNumber =
-      isNumericString(value) && rule?.(value) !== undefined && rule(Number(value)) === undefined;
+      converted !== value && rule?.(value) !== undefined && rule(converted) === undefined;
     if (value !== null && !needsNumber) continue;
     // Read every known name, because spreading skips inherited properties.
     changes ??= Object.fromEntries(Object.keys(rules).map((known) => [known, values[known]]));
-    changes[name] = value === null ? undefined : Number(value);
+    changes[name] = value === null ? undefined : converted;
   }
   return changes === undefined ? values : { ...values, ...changes };
+}
+
+/** Rounds up a fractional duration, as from jitter. Any other value stays as it is. */
+export function roundUp<Value>(ms: Value): Value | number {
+  return typeof ms === "number" && ms > 0 ? Math.ceil(ms) : ms;
 }
 
 function isNumericString(value: unknown): value is string {

@@ -7,6 +7,7 @@ import { errorMessage, KQueueyError } from "@kqueuey/contract";
 import type { SchemaIssue, SchemaResult, StandardSchema } from "../api/standard-schema.ts";
 import { isPromiseLike } from "../async/promise-like.ts";
 import { invalidValue } from "./arguments.ts";
+import { warnOnce } from "./unknown-options.ts";
 
 /** One way in which a message's data fails to match its schema. */
 export interface DataIssue {
@@ -56,8 +57,18 @@ export function jsonOf(data: unknown, name = "data"): string {
       cause,
     });
   }
+  if (text === "{}") warnIfContentLost(data, name);
   if (text !== undefined) return text;
   throw invalidValue(name, data, "a JSON-serialisable value", "INVALID_MESSAGE");
+}
+
+function warnIfContentLost(data: unknown, name: string): void {
+  const isCollection = (data instanceof Map || data instanceof Set) && data.size > 0;
+  if (!isCollection && !isPromiseLike(data)) return;
+  warnOnce(
+    `the content of a ${isCollection ? "Map or Set" : "promise"} in ${name} was not stored, because its JSON is {}`,
+    () => (isCollection ? "convert it to an object or an array" : "await it first"),
+  );
 }
 
 /** Applies a Standard Schema to the messages of one queue or topic. */

@@ -9,21 +9,63 @@ const WARNINGS_MAX = 100;
 /** How many letters may differ from a known option for it to be suggested. */
 const WRONG_LETTERS_MAX = 2;
 
+/** The maximum number of properties that one warning names. */
+const NAMES_MAX = 30;
+
 const warned = new Set<string>();
+const unstoredNames = new Set<string>();
 
 /** Warns about properties of `given` that are not in `known`. `owner` names the call or object, such as "work". */
 export function warnUnknownOptions(owner: string, given: object, known: object): void {
   for (const name of Object.keys(given)) {
     if (name in known || Reflect.get(given, name) === undefined) continue;
-    warnOnce(`${owner} has no option ${name}`, () => {
-      if (name === "attempts") return "set the queue attribute attempts instead";
-      const names = Object.keys(known);
-      const suggestion = names.find((other) => isSimilar(name, other));
-      return suggestion === undefined
-        ? `valid options are ${names.join(", ")}`
-        : `did you mean ${suggestion}?`;
-    });
+    warnOnce(
+      `${owner} has no option ${name}`,
+      () => suggestionFor(name, known) ?? `valid options are ${Object.keys(known).join(", ")}`,
+    );
   }
+}
+
+/**
+ * Warns about properties of `given` that are not in `known`, where they may be data that the caller expects to be
+ * stored. `owner` names `given`, such as "a message".
+ */
+export function warnNotStored(owner: string, given: object, known: object): void {
+  const names = Object.keys(given)
+    .filter((name) => !(name in known) && Reflect.get(given, name) !== undefined)
+    .slice(0, NAMES_MAX);
+  // Rows with optional properties have many combinations of names, which would use up the warnings.
+  if (warned.size >= WARNINGS_MAX || names.every((name) => unstoredNames.has(name))) return;
+  for (const name of names) unstoredNames.add(name);
+  const subject = names.length === 1 ? "property" : "properties";
+  const verb = names.length === 1 ? "was" : "were";
+  warnOnce(`the ${subject} ${names.join(", ")} of ${owner} ${verb} not stored`, () => {
+    const example =
+      names[0] === "data" ? "{ data }, in the first argument" : `{ data: { ${names[0]} } }`;
+    const advice = `to store a value, put it into the message's data, as in ${example}`;
+    const suggestions = names.flatMap((name) => suggestionFor(name, known) ?? []);
+    return [advice, ...suggestions].join("; ");
+  });
+}
+
+/** Warns about a third argument of a handler's `send`, which has only two. */
+export function warnExtraArgument(extra: unknown): void {
+  if (extra === undefined) return;
+  warnOnce(
+    "the third argument of a handler's send was not stored",
+    () => "put data and options into the message, as in send(queue, { data, delayMs })",
+  );
+}
+
+/** Returns the options of a call that sends. `items.map(queue.send)` passes an index and the list in their place. */
+export function withoutIndex<Options>(options: Options, list: unknown): Options | undefined {
+  return typeof options === "number" && Array.isArray(list) ? undefined : options;
+}
+
+function suggestionFor(name: string, known: object): string | undefined {
+  if (name === "attempts") return "set the queue attribute attempts instead";
+  const similar = Object.keys(known).find((other) => isSimilar(name, other));
+  return similar && `did you mean ${similar}?`;
 }
 
 /** Emits a warning about an option, unless this process has already emitted one for the same problem. */

@@ -9,6 +9,7 @@ import type { FollowUps } from "../follow-ups/completion.ts";
 import type { AbortCause, JobFacts } from "../leases/job-ending.ts";
 import type { LeaseManager } from "../leases/lease-manager.ts";
 import type { HandlerSpan } from "../tracing/tracing.ts";
+import { warnExtraArgument } from "../validation/unknown-options.ts";
 import type { HandlerOutputs } from "./handler-outputs.ts";
 
 /** One running handler and its context. The signal is created on first use, because most handlers never read it. */
@@ -63,7 +64,10 @@ export class ActiveHandler implements MessageContext, JobFacts {
 
   /** This and `progress` are getters, so that they can be destructured and cost nothing until they are used. */
   get send(): MessageContext["send"] {
-    return (queue, message) => this.#outputs.send(this, queue, message);
+    return (queue, message, extra?: unknown) => {
+      warnExtraArgument(extra);
+      this.#outputs.send(this, queue, message);
+    };
   }
 
   get progress(): MessageContext["progress"] {

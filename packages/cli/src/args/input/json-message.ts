@@ -100,7 +100,7 @@ export function parseMessageFields(line: string | Uint8Array): Readonly<Record<s
   const all = parseJsonObject(line);
   if (!("data" in all)) return all;
   const { data, ...fields } = all;
-  if (data === null) return fields;
+  if (data === null && (fields["body"] ?? fields["bodyBase64"] ?? null) !== null) return fields;
   if ((fields["body"] ?? null) !== null) throw invalidMessage(ONE_BODY);
   return { ...fields, body: memberSources(decodeLine(line)).get("data") };
 }

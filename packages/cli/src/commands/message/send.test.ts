@@ -144,6 +144,12 @@ test("send --jsonl parses JSON lines, applies options as defaults and reports in
   ]);
 });
 
+test("send --jsonl takes null as data, unless the line has another body", async () => {
+  const t = await withLines('{"data":null}', '{"data":null,"body":"a"}');
+  expect(await t.run("send", "q", "--jsonl")).toMatchObject({ code: 0, err: "" });
+  expect(await stored(t)).toMatchObject([{ text: "null" }, { text: "a" }]);
+});
+
 test("send --jsonl skips lines that hold only whitespace", async () => {
   const t = await withLines('{"body":"a"}', " \t", "", '{"body":"b"}');
   expect(await t.run("send", "q", "--jsonl")).toMatchObject({ code: 0, err: "" });

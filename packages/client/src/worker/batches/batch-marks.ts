@@ -5,6 +5,7 @@ import type { BatchContext } from "../../api/batch-handler-types.ts";
 import type { MessageContext } from "../../api/queue-handle-types.ts";
 import type { Message } from "../../api/types.ts";
 import { invalidValue } from "../../validation/arguments.ts";
+import { warnExtraArgument } from "../../validation/unknown-options.ts";
 
 /** The failure of one message. */
 export interface Failure {
@@ -55,7 +56,8 @@ export class BatchMarks implements BatchContext {
   readonly job: BatchContext["job"] = (message) => {
     const job = this.#jobOf("job", message);
     const call = this.#call;
-    const send: MessageContext["send"] = (target, followUp) => {
+    const send: MessageContext["send"] = (target, followUp, extra?: unknown) => {
+      warnExtraArgument(extra);
       this.#checkChange("job(message).send", message);
       job.send(target, followUp);
     };
