@@ -3,6 +3,7 @@ import {
   existsSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
   readlinkSync,
   rmSync,
@@ -258,6 +259,23 @@ describe("dev", () => {
     expect(await dev.ended).toBe(0);
     for (const pid of pids) expect(() => process.kill(pid, 0)).toThrow("ESRCH");
     expect(existsSync(join(directory, "dev.json"))).toBe(false);
+  });
+
+  it("dev hides only its own folders from Git, and --fresh deletes the data of a larger cluster", async () => {
+    const run = async (dataDir: string, ...more: string[]): Promise<readonly string[]> => {
+      const dev = launch(await freeBase(), "--data-dir", dataDir, "--nodes", "1", ...more);
+      await dev.printed('cluster "dev", 1 node,');
+      dev.stop();
+      await dev.ended;
+      return readdirSync(dataDir).sort();
+    };
+    for (const name of ["node-2", "node-7", ".kqueuey"]) mkdirSync(join(directory, name));
+    for (const name of ["node-2.log", "node-2/node.meta", "node-7.log"])
+      writeFileSync(join(directory, name), "x");
+    const kept = [".kqueuey", "node-1.log", "node-7", "node-7.log"];
+    expect(await run(directory, "--fresh")).toEqual(kept);
+    for (const name of [".kqueuey", "new"])
+      expect(await run(join(directory, name))).toContain(".gitignore");
   });
 
   it("dev reports a node that exits and keeps the others running", async () => {

@@ -3,9 +3,11 @@
  * them at the end. If a node rejects its data or configuration at startup, all nodes are stopped, because the others
  * would wait for it.
  */
-import { existsSync, mkdirSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:fs";
+import { basename, join } from "node:path";
+import type { ClusterClient } from "@kqueuey/client";
 import { dataGroupsOf, errorMessage, KQueueyError } from "@kqueuey/contract";
-import { type Declarations, findLockHolder } from "@kqueuey/server";
+import { type Declarations, findLockHolder, hasIdentity } from "@kqueuey/server";
 import type { CliContext } from "../environment.ts";
 import { CommandExit, EXIT_CODE } from "../errors/exit-code.ts";
 import { saveCompileCache } from "../process/compile-cache.ts";
@@ -17,7 +19,7 @@ import type { NodeProcess } from "./node-process.ts";
 import type { DevPlan } from "./plan.ts";
 import { checkPorts } from "./ports.ts";
 import { type Readiness, readinessOf } from "./readiness.ts";
-import { DEV_STATE, runningLauncher } from "./state-file.ts";
+import { DEV_FOLDER, DEV_STATE, runningLauncher } from "./state-file.ts";
 import { Supervisor } from "./supervisor.ts";
 import { type WelcomeFacts, welcomeText } from "./welcome.ts";
 
@@ -29,6 +31,10 @@ export interface LaunchOptions {
   readonly json: boolean;
   /** The queues, schedules and topics that the nodes create. */
   readonly declarations?: Declarations | undefined;
+  /** Applies their file, and then keeps applying it in the background until `context.signal` is aborted. */
+  readonly follow?:
+    | ((context: CliContext, client: ClusterClient, file: string) => Promise<void>)
+    | undefined;
 }
 
 /** How long `kqueuey dev` waits for a node to become ready. */
@@ -42,7 +48,7 @@ export async function runDev(
   plan: DevPlan,
   options: LaunchOptions,
 ): Promise<void> {
-  mkdirSync(plan.directory, { recursive: true });
+  createDirectory(plan.directory);
   requireNoLauncher(`${plan.directory}/${DEV_STATE}`, options.dataDir);
   // Check the ports before deleting data, because a port in use may belong to a manually started node that uses this
   // data.
@@ -58,17 +64,25 @@ export async function runDev(
   }, START_REQUEST_POLL_MS);
   const allEnded = nodes.allEnded.then(() => "ended" as const);
   const interrupted = whenAborted(context.signal).then(() => "interrupted" as const);
+  const ended = new AbortController();
+  const urls = plan.nodes.map((node) => node.clientUrl);
+  const follower = options.follow && context.connect(urls, { timeoutMs: 10_000 });
   try {
     const ready = whenReady(nodes.processes, context.signal);
     const first = await Promise.race([nodes.configFailure, ready, allEnded, interrupted]);
     if (typeof first === "object") throw startupErrorOf(first);
     if (first === "ready") {
       nodes.markServing();
+      if (follower !== undefined && options.declarations !== undefined) {
+        const signal = AbortSignal.any([context.signal, ended.signal]);
+        await options.follow?.({ ...context, signal }, follower, options.declarations.file);
+      }
       if (options.json) context.out(renderJson(nodes.state()));
       else {
         const current = { ...plan, nodes: plan.nodes.filter((node) => !isRemoved(node)) };
         const facts = await clusterFactsOf(context, current);
-        context.out(welcomeText(current, { launcher: context.launcher, ...options, ...facts }));
+        const local = { launcher: context.launcher, isFollowed: follower !== undefined };
+        context.out(welcomeText(current, { ...local, ...options, ...facts }));
       }
       await Promise.race([allEnded, interrupted]);
     } else if (first === "late") throw notReady(plan);
@@ -79,8 +93,18 @@ export async function runDev(
     context.err("\nstopping\n");
   } finally {
     clearInterval(requestTimer);
+    ended.abort();
+    await follower?.close();
     await nodes.stop();
   }
+}
+
+/** Creates the data directory and hides it from Git, unless it is a folder of the user that may have other files. */
+function createDirectory(directory: string): void {
+  const isOwn = mkdirSync(directory, { recursive: true }) !== undefined;
+  const path = join(directory, ".gitignore");
+  if ((isOwn || basename(directory) === DEV_FOLDER) && !existsSync(path))
+    writeFileSync(path, "*\n");
 }
 
 function requireNoLauncher(statePath: string, dataDir: string): void {
@@ -96,7 +120,14 @@ function requireNoLauncher(statePath: string, dataDir: string): void {
 
 /** Deletes the nodes' data directories and logs, and nothing else. Deletes nothing if a node is still running. */
 async function removeData(plan: DevPlan): Promise<void> {
-  const nodes = [...plan.nodes, ...joinedNodes(plan)];
+  // An earlier cluster may have had more nodes. Each node that `dev` has started has a log.
+  const earlier = readdirSync(plan.directory)
+    .filter((name) => /^node-\d+\.log$/.test(name))
+    .map((name) => join(plan.directory, name))
+    .map((logFile) => ({ logFile, dataDirectory: logFile.replace(/\.log$/, "") }))
+    .filter(({ dataDirectory }) => hasIdentity(dataDirectory));
+  const all = [...plan.nodes, ...joinedNodes(plan), ...earlier];
+  const nodes = [...new Map(all.map((node) => [basename(node.dataDirectory), node])).values()];
   // The port check misses a node that joined later or was started manually on other ports.
   await Promise.all(nodes.map(({ dataDirectory }) => requireUnused(dataDirectory)));
   for (const node of nodes) {

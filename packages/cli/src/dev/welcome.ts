@@ -15,6 +15,8 @@ export interface WelcomeFacts {
   /** The data directory as the user typed it. */
   readonly dataDir: string;
   readonly declarations?: Declarations | undefined;
+  /** Whether edits of their file are applied. */
+  readonly isFollowed?: boolean;
   /** The launcher of the standalone archive, whose users may not have npx. */
   readonly launcher?: string | undefined;
 }
@@ -26,12 +28,14 @@ export function welcomeText(plan: DevPlan, facts: WelcomeFacts): string {
   const urls = plan.nodes.map((node) => node.clientUrl);
   const [url = ""] = urls;
   const endpoints = `${DEV_HOST}:${plan.nodes.map((node) => node.clientPort).join(",")}`;
-  const flag = endpoints === DEFAULT_ENDPOINTS ? "" : ` --endpoint ${endpoints}`;
+  const flag = `${DEFAULT_ENDPOINTS},`.startsWith(`${endpoints},`)
+    ? ""
+    : ` --endpoint ${endpoints}`;
   const nodes = plan.nodes.map(
     (node) => `  node ${node.id}  ${node.clientUrl}${node.id === leader ? "  leader" : ""}`,
   );
   return `
-KQueuey is running: cluster "${plan.clusterId}", ${plan.nodes.length} nodes, ${
+KQueuey is running: cluster "${plan.clusterId}", ${urls.length} ${urls.length === 1 ? "node" : "nodes"}, ${
     leader === undefined ? "no leader yet" : `node ${leader} is the leader`
   }.
 
@@ -39,18 +43,25 @@ ${nodes.join("\n")}
 
 Web console: ${url}/console
 ${declaredText(facts, flag)}
-Send a first message ${curlText(url)}with the command line:
+Create a queue that tries each job five times, and send a first job:
 
-  ${program} queue create hello${flag}
+  ${program} queue create hello --attempts 5${flag}
   ${program} send hello "hi"${flag}
   ${program} receive hello --ack${flag}
 
-with the AWS SDK (npm install @aws-sdk/client-sqs):
+Then use the queue with the Node.js client:
 
-  import { CreateQueueCommand, SendMessageCommand, SQSClient } from "@aws-sdk/client-sqs";
+  import { createClient } from "@kqueuey/client";
+  const hello = createClient({ endpoints: ["${url}"] }).queue("hello");
+  await hello.send({ data: { name: "Ada" } });
+  hello.work((job) => console.log(job.text));
+
+${curlText(url)}or with the AWS SDK (npm install @aws-sdk/client-sqs):
+
+  import { GetQueueUrlCommand, SendMessageCommand, SQSClient } from "@aws-sdk/client-sqs";
   const credentials = { accessKeyId: "any", secretAccessKey: "any" };
   const sqs = new SQSClient({ endpoint: "${url}", region: "us-east-1", credentials });
-  const { QueueUrl } = await sqs.send(new CreateQueueCommand({ QueueName: "hello" }));
+  const { QueueUrl } = await sqs.send(new GetQueueUrlCommand({ QueueName: "hello" }));
   await sqs.send(new SendMessageCommand({ QueueUrl, MessageBody: "hi" }));
 ${scalingText(plan, facts)}
 Data and logs are in ${dataDir}. Ctrl-C stops all nodes; the data is kept (--fresh deletes it).
@@ -64,7 +75,6 @@ function curlText(url: string): string {
   const json = "-H 'content-type: application/json' -d";
   return `with curl:
 
-  ${call}/CreateQueue ${json} '{"queue":"hello"}'
   ${call}/Send ${json} '{"queue":"hello","messages":[{"text":"hi"}]}'
   ${call}/Receive ${json} '{"queue":"hello"}'
 
@@ -80,12 +90,15 @@ function programName(launcher: string | undefined): string {
 }
 
 /** Confirms that the declared queues exist. It is empty without `--declare`. */
-function declaredText({ declarations, launcher }: WelcomeFacts, flag: string): string {
+function declaredText({ declarations, isFollowed, launcher }: WelcomeFacts, flag: string): string {
   if (declarations === undefined) return "";
+  if (isFollowed)
+    return `\nWhat you add or change in ${declarations.file} is applied when you save it. What you remove stays.\n`;
   const program = programName(launcher);
   const kinds = `queues${declarations.topics.length > 0 ? ", topics" : ""} and schedules`;
   return `
-The ${kinds} of ${declarations.file} exist. Those that existed before were not changed. To update them:
+The ${kinds} of ${declarations.file} exist. Those that existed before were not changed.
+To update them, add --watch, or run:
 
   ${program} apply ${shellWord(declarations.file)}${flag}
 `;

@@ -188,7 +188,8 @@ function renderDeletion({ subject, held, workers, hasRecords = false }: Deletion
   return `would delete ${subjectOf(subject)}${records}\n${messages}${users}`;
 }
 
-function renderStep(step: Step, dryRun: boolean): string {
+/** Describes a step and its changes, or returns nothing if it changes nothing. */
+export function renderStep(step: Step, dryRun: boolean): string {
   const { outcome, changes } = step;
   if (outcome === "unchanged") return "";
   const verb = dryRun ? `would ${outcome === "created" ? "create" : "update"}` : outcome;

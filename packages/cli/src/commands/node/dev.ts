@@ -2,6 +2,7 @@
 import { resolve } from "node:path";
 import { readDeclarations } from "@kqueuey/server";
 import { type Command, Option } from "commander";
+import { UsageError } from "../../args/usage-error.ts";
 import { countParser } from "../../args/values.ts";
 import { exampleText, print } from "../../cluster/cluster-command.ts";
 import { runDev } from "../../dev/launcher.ts";
@@ -13,6 +14,7 @@ import type { CliContext } from "../../environment.ts";
 
 interface Options extends DevOptions {
   readonly fresh?: boolean;
+  readonly watch?: boolean;
   readonly port?: number;
   readonly json?: boolean;
   readonly addNode?: boolean;
@@ -31,6 +33,16 @@ const START_OPTIONS = [
   "edges",
   "logLevel",
   "declare",
+  "watch",
+];
+
+const EXAMPLES = [
+  "kqueuey dev",
+  "kqueuey dev --nodes 1 --declare queues.yaml --watch",
+  "kqueuey dev --fresh",
+  "kqueuey dev --port 19324 --data-dir /tmp/other",
+  "kqueuey dev --kill-node 2",
+  "kqueuey dev --add-node",
 ];
 
 /** Registers `kqueuey dev`. */
@@ -46,6 +58,10 @@ export function addDev(parent: Command, context: CliContext): void {
     )
     .option("--fresh", "delete the nodes' data before starting")
     .option("--declare <path>", "create the missing queues, schedules and topics of this YAML file")
+    .option(
+      "--watch",
+      "also apply the changes of that file, now and after each edit; deletes nothing",
+    )
     .option("--data-dir <path>", "directory for data, logs and dev.json", DEV_FOLDER)
     .addOption(
       new Option("--port <port>", "client port of node 1; its peer port is the next one")
@@ -64,7 +80,12 @@ export function addDev(parent: Command, context: CliContext): void {
       port,
       9_325,
     )
-    .option("--nodes <count>", "number of nodes: 1 to 9", countParser(1, 9), 3)
+    .option(
+      "--nodes <count>",
+      "number of nodes: 1 to 9; 1 is enough to develop an application",
+      countParser(1, 9),
+      3,
+    )
     .option(
       "--edges <count>",
       "edge processes per node, as on a server with many cores; none by default",
@@ -86,17 +107,7 @@ export function addDev(parent: Command, context: CliContext): void {
         .conflicts([...START_OPTIONS, "addNode"]),
     )
     .option("--json", "print the running nodes as JSON, as in dev.json")
-    .addHelpText(
-      "after",
-      exampleText([
-        "kqueuey dev",
-        "kqueuey dev --fresh",
-        "kqueuey dev --declare queues.yaml",
-        "kqueuey dev --port 19324 --data-dir /tmp/other",
-        "kqueuey dev --kill-node 2",
-        "kqueuey dev --add-node",
-      ]),
-    )
+    .addHelpText("after", exampleText(EXAMPLES))
     .action((options: Options) => dev(context, options));
 }
 
@@ -116,6 +127,9 @@ async function dev(context: CliContext, options: Options): Promise<void> {
         ? undefined
         : readDeclarations(options.declare, context.readFile);
     const declare = declarations && resolve(declarations.file);
+    if (options.watch === true && declarations === undefined)
+      throw new UsageError("--watch requires --declare");
+    const watching = options.watch && (await import("../apply/watch.ts"));
     const initialPlan = planDev({ ...options, ...ports, declare }, resolve(dataDir));
     const plan = fresh === true ? initialPlan : withMembershipChanges(initialPlan);
     await runDev(context, plan, {
@@ -123,6 +137,7 @@ async function dev(context: CliContext, options: Options): Promise<void> {
       dataDir,
       json: json === true,
       declarations,
+      follow: watching ? watching.followDeclarations : undefined,
     });
   }
 }
