@@ -15,6 +15,21 @@ test.each([...new Set(PATHS.map(nameOf))])(
       expect(code).toBe(0);
       pages.push(out);
     }
+    if (name === "kqueuey") pages.push((await runCommand(["help", "--all"])).out);
     await expect(pages.join("\n----\n\n")).toMatchFileSnapshot(`testdata/help/${name}.txt`);
   },
 );
+
+test.each([
+  [["help", "--all"], /^Backup and recovery:\n {2}backup /m],
+  [["help", "queue", "purge"], /^Usage: kqueuey queue purge /],
+  [["queue", "help", "purge"], /^Usage: kqueuey queue purge /],
+  [["help", "serve"], /--config/],
+])("%j prints that page", async (words, page) => {
+  expect(await runCommand(words)).toMatchObject({ code: 0, out: expect.stringMatching(page) });
+});
+
+test("the help of an unknown command names it", async () => {
+  const { code, err } = await runCommand(["help", "qeue"]);
+  expect([code, err]).toEqual([2, expect.stringMatching(/unknown command 'qeue'.*queue/s)]);
+});

@@ -19,7 +19,7 @@ export async function commandPaths(): Promise<readonly (readonly string[])[]> {
 }
 
 /** A stub environment. The commands are only inspected, never run. */
-const STUB_CONTEXT: CliContext = {
+export const STUB_CONTEXT: CliContext = {
   env: {},
   out: () => undefined,
   err: () => undefined,

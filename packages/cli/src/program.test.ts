@@ -41,10 +41,10 @@ describe("help", () => {
     expect(JSON.parse(out)).toEqual({ version: "1.2.0", node: process.versions.node });
   });
 
-  it("running without arguments prints the help, including the exit codes", async () => {
+  it("running without arguments prints the short help, and help --all adds the exit codes", async () => {
     const { code, out } = await setUp().run();
-    expect(code).toBe(0);
-    expect(out).toContain("4    the cluster is unavailable");
+    expect([code, out]).toEqual([0, expect.stringContaining("kqueuey help --all")]);
+    expect((await setUp().run("help", "--all")).out).toContain("4    the cluster is unavailable");
   });
 });
 

@@ -1,7 +1,7 @@
 /** Builds the command tree and runs one command line. */
 import type { Command } from "commander";
 import { addShortVerbs } from "./args/command-tree.ts";
-import { assignHelpSections } from "./args/help-layout.ts";
+import { assignHelpSections, shortenHelp } from "./args/help-layout.ts";
 import { reorderArguments } from "./args/reorder.ts";
 import { exampleText } from "./cluster/cluster-command.ts";
 import { addClusterLost } from "./commands/cluster/lost.ts";
@@ -72,6 +72,7 @@ import { addTopicShow } from "./commands/topic/show.ts";
 import { addTopicSubscribe } from "./commands/topic/subscribe.ts";
 import { addWork } from "./commands/work/work.ts";
 import type { CliContext } from "./environment.ts";
+import { EXIT_CODE_HELP } from "./errors/exit-code.ts";
 import { createRootCommand, type PreparedProgram, runProgram } from "./root-command.ts";
 
 /** Runs a command line, given without `node` and the script name, and returns the exit code. Never throws. */
@@ -88,6 +89,8 @@ async function prepareProgram(
   context: CliContext,
 ): Promise<PreparedProgram> {
   const program = buildProgram(context);
+  if (args.includes("--all")) program.addHelpText("after", `\n${EXIT_CODE_HELP}`);
+  else shortenHelp(program);
   const ordered = reorderArguments(program, args);
   const { path, words, unknown } = ordered;
   const called = unknown === undefined ? [path[0], words[0] === "help" ? words[1] : ""] : args;
@@ -113,7 +116,10 @@ function buildProgram(context: CliContext, loaded?: ReadonlyMap<string, AddComma
   const queue = program
     .command("queue")
     .summary("create, inspect, change and delete queues")
-    .addHelpText("after", exampleText(["kqueuey queue create orders", "kqueuey queue list"]));
+    .addHelpText(
+      "after",
+      exampleText(["kqueuey queue create orders --attempts 5", "kqueuey queue list"]),
+    );
   for (const add of [
     addQueueCreate,
     addQueueList,

@@ -5,7 +5,7 @@ import { type ReorderedArguments, reorderArguments } from "./args/reorder.ts";
 import { announceCommand, exampleText } from "./cluster/cluster-command.ts";
 import { loadCommands, serverCommandsIn } from "./commands/server-commands.ts";
 import type { CliContext } from "./environment.ts";
-import { EXIT_CODE, EXIT_CODE_HELP } from "./errors/exit-code.ts";
+import { EXIT_CODE } from "./errors/exit-code.ts";
 import { type Invocation, reportFailure } from "./errors/report-failure.ts";
 import { packageVersion } from "./version.ts";
 
@@ -60,12 +60,12 @@ export function createRootCommand(context: CliContext): Command {
       .showSuggestionAfterError()
       .addHelpText(
         "after",
-        `${exampleText([
-          "kqueuey dev",
-          "kqueuey queue create orders",
+        exampleText([
+          "kqueuey dev --nodes 1",
+          "kqueuey queue create orders --attempts 5",
           'kqueuey send orders "hello"',
-          "kqueuey receive orders --ack",
-        ])}\n\n${EXIT_CODE_HELP}`,
+          "kqueuey work orders -- cat",
+        ]),
       )
   );
 }

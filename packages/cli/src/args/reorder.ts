@@ -51,6 +51,13 @@ export function reorderArguments(program: Command, args: readonly string[]): Reo
     options.push(args[at] ?? "");
   }
   const rest = args.slice(at);
+  // Commander's `help` reads one word, so it would take `--all` for a command and ignore a subcommand.
+  if (rest[0] === "help" && rest.length > 1 && command.commands.length > 0) {
+    const topic = rest.slice(1).filter((word) => !word.startsWith("-"));
+    const asked = reorderArguments(program, [...path, ...topic]);
+    const isKnown = asked.words.length === asked.path.length;
+    return { ...asked, words: isKnown ? [...asked.path, "--help"] : asked.words };
+  }
   if (unknown !== undefined) return { path, words: [...path, unknown], unknown };
   // If the command is incomplete, drop the options, so that the error is about the command.
   const isComplete = command.commands.length === 0;

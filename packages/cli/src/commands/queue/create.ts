@@ -1,6 +1,6 @@
 /** `kqueuey queue create`: creates a standard or FIFO queue. */
 import type { FifoAttributes } from "@kqueuey/client";
-import { FIFO_DEFAULTS } from "@kqueuey/contract";
+import { FIFO_DEFAULTS, JOB_SCALARS } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
 import { collectPair } from "../../args/values.ts";
@@ -23,6 +23,7 @@ import {
   type JobAttributeOptions,
   newJobAttributesOf,
 } from "./job-options.ts";
+import { scalarOption } from "./scalar-options.ts";
 
 interface Options extends ClusterOptions, AttributeOptions, JobAttributeOptions {
   readonly tag?: Readonly<Record<string, string>>;
@@ -40,17 +41,20 @@ export function addQueueCreate(parent: Command, context: CliContext): void {
     .argument(
       "<name>",
       "1 to 80 letters, digits, hyphens and underscores; the name of a FIFO queue ends with .fifo",
-    )
+    );
+  // Most queues should set these two, so the help begins with them.
+  for (const flag of ["--attempts", "--history"])
+    for (const row of JOB_SCALARS) if (row.flag === flag) command.addOption(scalarOption(row));
+  command
     .option("--fifo", "create a FIFO queue: ordered within each message group, and deduplicated")
     .addOption(scopeOption("deduplicate across the queue or per message group; requires --fifo"))
     .option("--content-based-deduplication", "deduplicate by message body; requires --fifo");
   addAttributeOptions(command).option("--tag <name=value>", "a tag; may be repeated", collectPair);
   addJobAttributeOptions(command, false);
   addClusterOptions(command, [
-    "kqueuey queue create orders",
+    "kqueuey queue create orders --attempts 5 --history 1d",
     "kqueuey queue create orders --visibility-timeout 5m --retention 14d",
     "kqueuey queue create orders.fifo --fifo --content-based-deduplication",
-    "kqueuey queue create orders --attempts 5",
     "kqueuey queue create clicks --partitions 6",
     "kqueuey queue create webhooks --group-rate 5/s --retry-initial 10s --retry-max 6h",
   ]).action((name: string, options: Options) => createQueue(context, name, options));

@@ -60,10 +60,11 @@ const parseBurst = countParser(JOB_LIMITS.rateBurst.min, JOB_LIMITS.rateBurst.ma
 // A limit of 0 reads like "deliver nothing", but means "no limit" in the API, so it must be written as off.
 const parseInFlight = orOff(countParser(1, JOB_LIMITS.inFlight.max));
 
-/** Adds the options. Those that only undo a setting are added if `isExisting` says that the queue already exists. */
+/** Adds the options that the command lacks. Those that only undo a setting are shown if the queue `isExisting`. */
 export function addJobAttributeOptions(command: Command, isExisting: boolean): Command {
   const undoing = (flags: string, description: string): Option =>
     new Option(flags, description).hideHelp(!isExisting);
+  const rows = JOB_SCALARS.filter(({ flag }) => command.options.every(({ long }) => long !== flag));
   command
     .optionsGroup("Limits across all workers (off removes a limit):")
     .option("--rate <rate>", "deliveries per period, such as 10/s, 600/m or 1/30s", parseRate)
@@ -83,7 +84,7 @@ export function addJobAttributeOptions(command: Command, isExisting: boolean): C
       ),
     )
     .addOption(undoing("--remove-all-overrides", "remove the overrides of all groups"));
-  for (const row of JOB_SCALARS) if (row.type === "count") command.addOption(scalarOption(row));
+  for (const row of rows) if (row.type === "count") command.addOption(scalarOption(row));
   command
     .optionsGroup("Retries, expiry, priorities and history:")
     .option(
@@ -98,7 +99,7 @@ export function addJobAttributeOptions(command: Command, isExisting: boolean): C
       "shorten each delay by up to this percentage (default: 20)",
       countParser(JOB_LIMITS.retryJitterPercent.min, JOB_LIMITS.retryJitterPercent.max),
     );
-  for (const row of JOB_SCALARS.filter((each) => each.type !== "count")) {
+  for (const row of rows.filter((each) => each.type !== "count")) {
     command.addOption(scalarOption(row));
     if (row.type === "flag")
       command.addOption(undoing(row.flag.replace("--", "--no-"), row.helpOff));
