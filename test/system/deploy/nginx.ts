@@ -21,6 +21,8 @@ export interface NginxOptions {
   readonly upstreams: readonly string[];
   /** The CA file of the nodes, if they use TLS themselves. */
   readonly upstreamCa?: string;
+  /** The host and port of a sign-on service, which adds the section on single sign-on. */
+  readonly signOn?: string;
 }
 
 /** Starts nginx for the current test, and waits until it responds. */
@@ -40,12 +42,16 @@ export async function startNginx(options: NginxOptions): Promise<Daemon> {
 }
 
 /** Returns the documented configuration with the test's addresses and files, as a single foreground process. */
-function configuration({ port, certificates, upstreams, upstreamCa }: NginxOptions): string {
+function configuration(options: NginxOptions): string {
+  const { port, certificates, upstreams, upstreamCa, signOn } = options;
   const blocks = [...readFileSync(PAGE, "utf8").matchAll(/^```nginx\n([^`]*)^```$/gm)];
-  const [plain = "", tlsToNodes = ""] = blocks.map((block) => block[1]);
+  const [plain = "", tlsToNodes = "", signOnBlock = ""] = blocks.map((block) => block[1]);
   const documented = (
     upstreamCa === undefined ? plain : plain.replace("proxy_pass http://kqueuey;", tlsToNodes)
   )
+    .replace("location / {", (line) =>
+      signOn === undefined ? line : line + signOnBlock.replace("127.0.0.1:4180", signOn),
+    )
     .replaceAll(/10\.0\.0\.(\d):9324/g, (_, id: string) => upstreams[Number(id) - 1] ?? "")
     .replace("listen 443", `listen 127.0.0.1:${port}`)
     .replace("/etc/nginx/kqueuey/ca.crt", upstreamCa ?? "")
