@@ -159,6 +159,7 @@ export class Receiver {
       generationNumber: () => this.generation,
       covered: () => this.covered,
       hasEntry: () => this.holdsLast,
+      liveBytes: () => 0,
       isLogIdle: () => this.isQuiet,
       installed: (loaded) => {
         this.installed.push(loaded);

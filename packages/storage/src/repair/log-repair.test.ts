@@ -102,7 +102,14 @@ const UNUSED: Wal = {
     retire: unused,
     setErasing: unused,
   },
-  ...{ compacted: unused, headroomBytes: unused, stats: unused, close: unused, isFull: false },
+  ...{
+    compacted: unused,
+    expedite: unused,
+    headroomBytes: unused,
+    stats: unused,
+    close: unused,
+    isFull: false,
+  },
 };
 
 describe("repairLog", () => {

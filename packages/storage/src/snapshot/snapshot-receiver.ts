@@ -28,6 +28,8 @@ export interface SnapshotReceiverDeps {
   covered(): number;
   /** Whether the log contains the entry with this index and term. */
   hasEntry(point: { readonly index: LogIndex; readonly term: Term }): boolean;
+  /** The size of the live message bodies. */
+  liveBytes(): number;
   /** Whether no append is pending. */
   isLogIdle(): boolean;
   /** Called when the snapshot has become the group's state. */
@@ -128,9 +130,13 @@ export class SnapshotReceiver {
     if (this.#stopped) return;
     this.#discardObsolete();
     const activation = this.#activation;
-    if (activation === undefined || !this.#store.isLogIdle()) return;
-    if (activation.stage === "unsent") this.#appendMarker(activation);
-    else if (activation.stage === "named") this.#switch(activation);
+    if (activation === undefined) return;
+    const isIdle = this.#store.isLogIdle();
+    if (isIdle && activation.stage === "unsent") this.#appendMarker(activation);
+    else if (isIdle && activation.stage === "named") this.#switch(activation);
+    // On a full disk, the marker or a vote may be waiting for the space that only this snapshot can free.
+    const freedBytes = this.#store.liveBytes() - activation.loaded.map.ledger.allLiveBytes;
+    this.#deps.wal.expedite(this.#deps.group, freedBytes);
   }
 
   /** Stops all writes and callbacks. What was received stays on disk for the next start. */

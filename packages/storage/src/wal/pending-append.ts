@@ -29,6 +29,8 @@ export class PendingAppend {
   readonly placements: Placements;
   /** The approximate number of WAL bytes that the append needs. */
   readonly bytes: number;
+  /** True if the append may use the last blocks of a full WAL. See reserved-blocks.ts. */
+  isUrgent: boolean;
   readonly #request: WalAppend;
   readonly #entries: readonly Entry[];
   #prefaced = false;
@@ -38,6 +40,7 @@ export class PendingAppend {
     this.group = group;
     this.done = done;
     this.#request = request;
+    this.isUrgent = this.drops || request.resetTo !== undefined;
     this.#entries = request.entries ?? NONE;
     this.placements = new Placements(this.#entries.length);
     let bytes = this.prefaceBytes;
@@ -57,12 +60,6 @@ export class PendingAppend {
 
   get drops(): boolean {
     return this.#request.drop === true;
-  }
-
-  /** True if the append makes all earlier entries of its group redundant. */
-  get replacesLog(): boolean {
-    const { snapshotMarker, resetTo } = this.#request;
-    return this.drops || snapshotMarker !== undefined || resetTo !== undefined;
   }
 
   get prefaced(): boolean {

@@ -3,11 +3,12 @@
  * kind of write must leave the blocks of the kinds after it:
  *
  * 1. A follower's entries stop at the reserved blocks.
- * 2. Votes and the writes of a start may use three quarters of them.
- * 3. A snapshot or the removal of a group, which makes the group's entries and bodies redundant, may use all but one.
+ * 2. Votes, the writes of a start and snapshots that free little space may use three quarters of them.
+ * 3. The removal or reset of a group may use all but one. So may a snapshot that frees at least the size of the
+ *    reserved blocks, and the appends for which it waits.
  * 4. The last block is for the record that reclaims a segment.
  */
-import type { Ring } from "@kqueuey/base";
+import type { GroupId, Ring } from "@kqueuey/base";
 import { BLOCK_BYTES } from "./format.ts";
 import type { PendingAppend } from "./pending-append.ts";
 import type { ActiveSegment } from "./writer-state.ts";
@@ -27,6 +28,18 @@ export function keptBytes(
 ): number {
   // The largest entry needs nearly a whole segment.
   if (position === 0) return BLOCK_BYTES;
-  for (let at = 0; at < queue.size; at++) if (queue.peek(at)?.replacesLog) return BLOCK_BYTES;
+  for (let at = 0; at < queue.size; at++) if (queue.peek(at)?.isUrgent) return BLOCK_BYTES;
   return Math.max(1, Math.floor(reservedBytes(segment.bytes) / 4 / BLOCK_BYTES)) * BLOCK_BYTES;
+}
+
+/** Lets the queued appends of a group use the blocks for snapshots. Returns true if that changed any of them. */
+export function expediteAppends(queue: Ring<PendingAppend>, group: GroupId): boolean {
+  let hasChanged = false;
+  for (let at = 0; at < queue.size; at++) {
+    const pending = queue.peek(at);
+    if (pending?.group !== group || pending.isUrgent) continue;
+    pending.isUrgent = true;
+    hasChanged = true;
+  }
+  return hasChanged;
 }

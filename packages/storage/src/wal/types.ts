@@ -273,6 +273,8 @@ export interface Wal {
    * are set aside for votes and a snapshot marker; the result is negative once those are in use.
    */
   headroomBytes(): number;
+  /** Reports that the group's queued appends hold up a snapshot that frees so many bytes. See reserved-blocks.ts. */
+  expedite(group: GroupId, freedBytes: number): void;
   /** Returns the sizes from which the node derives how much more it can store. */
   space(): WalSpace;
   /** Gives the space of one preallocated segment back to the file system, if the WAL can continue without it. */

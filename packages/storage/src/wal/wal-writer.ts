@@ -27,7 +27,7 @@ import { BLOCK_BYTES } from "./format.ts";
 import { type GroupLog, LOG_START } from "./group-log.ts";
 import type { GroupLogs } from "./group-logs.ts";
 import { PendingAppend } from "./pending-append.ts";
-import { keptBytes, reservedBytes } from "./reserved-blocks.ts";
+import { expediteAppends, keptBytes, reservedBytes } from "./reserved-blocks.ts";
 import { SegmentAllocator } from "./segment-allocator.ts";
 import { rewrite, SegmentFiles } from "./segment-files.ts";
 import { buildHead } from "./segment-head.ts";
@@ -158,6 +158,11 @@ export class WalWriter implements Wal {
     this.#queue.push(pending);
     this.#pump();
     return "accepted";
+  }
+
+  expedite(group: GroupId, freedBytes: number): void {
+    if (freedBytes < reservedBytes(this.#config.segmentBytes)) return;
+    if (expediteAppends(this.#queue, group)) this.#pump();
   }
 
   get confirmDueMs(): number {
@@ -434,9 +439,7 @@ export class WalWriter implements Wal {
   } {
     const completed: PendingAppend[] = [];
     let progress = false;
-    for (;;) {
-      const pending = this.#queue.peek();
-      if (pending === undefined) break;
+    for (let pending = this.#queue.peek(); pending; pending = this.#queue.peek()) {
       const log = this.#logs.getOrCreate(pending.group);
       if (!pending.prefaced) {
         if (!this.#builder.hasSpace(pending.prefaceBytes)) break;
@@ -573,9 +576,7 @@ export class WalWriter implements Wal {
   }
 
   #dropQueue(failure: WalFailure): void {
-    for (;;) {
-      const pending = this.#queue.shift();
-      if (pending === undefined) break;
+    for (let pending = this.#queue.shift(); pending; pending = this.#queue.shift()) {
       this.#queuedBytes -= pending.bytes;
       pending.done({ ok: false, failure });
     }

@@ -99,11 +99,16 @@ export class ShortageWorkload {
       waitFor<CallResult>(this.#context, (done) =>
         this.#context.submit(this.#producer, request, done),
       );
-    for (;;) {
-      const received = call(receiveRequest(queue, { limit: RECEIVE_LIMIT, waitMs: 0 }, ids.next()));
+    for (let limit = RECEIVE_LIMIT; limit > 0; ) {
+      const received = call(receiveRequest(queue, { limit, waitMs: 0 }, ids.next()));
       const receipts = receiptsOf(queue, received);
-      if (receipts.length === 0) return;
-      call(settleRequest("tombstone", queue, receipts, ids.next()));
+      if (receipts.length > 0) call(settleRequest("tombstone", queue, receipts, ids.next()));
+      else if (received.reply !== undefined) return;
+      else {
+        // On a slow network, the leases of a large batch expire before it arrives.
+        limit = Math.floor(limit / 2);
+        this.#context.cluster.world.runFor(VISIBILITY_TIMEOUT_MS);
+      }
     }
   }
 
