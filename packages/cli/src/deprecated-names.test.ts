@@ -1,4 +1,4 @@
-/** Tests that the deprecated names of the upgrade page appear nowhere where a user learns the product. */
+/** Tests that the deprecated names of the changelog appear nowhere where a user learns the product. */
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
@@ -21,7 +21,7 @@ const LEARNING_PATHS = [
 const read = (path: string): string => readFileSync(new URL(path, ROOT), "utf8");
 
 /** The names in the table's second column. A plain word, such as `Queue` or `ready`, has other meanings too. */
-const NAMES = (read("docs/operate/upgrade.md").split("## Deprecated names")[1] ?? "")
+const NAMES = (read("CHANGELOG.md").split("## Deprecated names")[1] ?? "")
   .split("\n")
   .flatMap((row) => row.split("|")[2]?.match(/`[^`]+`/g) ?? [])
   .map((name) => name.slice(1, -1))
