@@ -42,7 +42,7 @@ const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 const DISCARDS_STACKS_MS = 1_000;
 
 /** A suspect needs an exclusive turn, and any other job that has crashed twice a shared one. See suspects.ts. */
-export type Turn = "shared" | "exclusive";
+export type TurnKind = "shared" | "exclusive";
 
 /** What a message needs from the queue that it was received from. */
 export interface DeliveryContext {
@@ -86,7 +86,7 @@ export class DeliveredMessage implements Message, Leased {
   /** Whether this is a provisional last attempt that the worker has not claimed yet. */
   needsClaim = false;
   /** The turn that the job needs according to the cluster, if it has crashed twice. */
-  turn: Turn | undefined;
+  turn: TurnKind | undefined;
   readonly #grant: Grant | undefined;
   #ending: LeaseEnding | undefined;
   #completion: CompletionRequest | undefined;

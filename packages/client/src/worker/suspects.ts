@@ -12,7 +12,7 @@
  * - A job waits for its turn in the queue, where it occupies no handler and where another process can take it.
  */
 import type { Timers } from "../api/transport.ts";
-import type { DeliveredMessage, Turn } from "../consumer/delivered-message.ts";
+import type { DeliveredMessage, TurnKind } from "../consumer/delivered-message.ts";
 import type { Pacing } from "../consumer/receiver.ts";
 
 /** The bounds of the delay of a single waiting job, before jitter. It is half the age of the current turn. */
@@ -31,7 +31,7 @@ const LATE_MS = 2_000;
  */
 export interface ApplicationCrashes {
   /** Returns the turn that a job needs because of the crashes that this worker has seen. */
-  turnOf(message: DeliveredMessage): Turn | undefined;
+  turnOf(message: DeliveredMessage): TurnKind | undefined;
   /** Whether a handler's error means that the application has crashed. */
   isCrash(error: unknown): boolean;
 }
@@ -52,9 +52,9 @@ class Turns {
   #isExclusive = false;
   #startedMs = 0;
   /** The postponed jobs, by message id. */
-  readonly #waiting = new Map<string, { readonly turn: Turn; readonly untilMs: number }>();
+  readonly #waiting = new Map<string, { readonly turn: TurnKind; readonly untilMs: number }>();
 
-  take(message: DeliveredMessage, turn: Turn, worker: TurnDeps): number {
+  take(message: DeliveredMessage, turn: TurnKind, worker: TurnDeps): number {
     if (this.#holders.has(message)) return 0;
     const nowMs = worker.timers.nowMs();
     this.#waiting.delete(message.id);
@@ -76,7 +76,7 @@ class Turns {
     for (const [id, { untilMs }] of this.#waiting) if (untilMs <= nowMs) this.#waiting.delete(id);
   }
 
-  #mustWait(turn: Turn): boolean {
+  #mustWait(turn: TurnKind): boolean {
     if (turn === "exclusive") return this.#holders.size > 0;
     if (this.#isExclusive && this.#holders.size > 0) return true;
     return [...this.#waiting.values()].some((other) => other.turn === "exclusive");
@@ -96,7 +96,7 @@ class Turns {
 const turnsByProcess = new WeakMap<Timers, Turns>();
 
 /** Gives a job its turn and returns 0, or returns how long the job must be postponed. */
-export function takeTurn(message: DeliveredMessage, turn: Turn, worker: TurnDeps): number {
+export function takeTurn(message: DeliveredMessage, turn: TurnKind, worker: TurnDeps): number {
   const turns = turnsByProcess.get(worker.timers) ?? new Turns();
   turnsByProcess.set(worker.timers, turns);
   return turns.take(message, turn, worker);
