@@ -6,8 +6,8 @@
 
 /** The caps by name. */
 export const NODE_CAPS = {
-  /** The index slots that one search for a moved message visits. */
-  scannedSlots: (count: number): boolean => count >= 1_000_000,
+  /** The positions of pages that one search for a moved message visits. */
+  scannedPositions: (count: number): boolean => count >= 1_000_000,
   /** The inversions of a message id in one search. */
   inversions: (count: number): boolean => count >= 500,
   /** The decrypted access keys. */

@@ -9,8 +9,8 @@ import { Driver, observableState, resumed } from "./driver.ts";
 import { histories, runs, Scenario } from "./scenario.ts";
 
 /** Packs a page as soon as it is closed, and again whenever it becomes sparse. */
-const EAGERLY = { sparseSlots: 1 };
-const NEVER = { sparseSlots: 1_024 };
+const EAGERLY = { sparsePositions: 1 };
+const NEVER = { sparsePositions: 1_024 };
 
 it("a machine that packs pages eagerly behaves like one that never packs", () => {
   let packed = 0;

@@ -6,20 +6,22 @@ import { HOUR, leasesOf, send } from "./fixtures.ts";
 import { encodeJobCommand, type TestJob } from "./job-driver.ts";
 
 const PAGES = 10;
-const SLOTS = 512;
+const POSITIONS = 512;
 
 /** Returns a queue in which each page has one delayed message left. */
 function withSurvivors(job: TestJob, historyMs: number): Driver {
   const driver = new Driver();
   driver.run([{ op: "create", queue: 1, attributes: { jobs: { historyMs } } }]);
-  const messages = Array.from({ length: SLOTS }, (_, at) =>
+  const messages = Array.from({ length: POSITIONS }, (_, at) =>
     at === 0 ? { delayMs: 24 * HOUR } : job,
   );
   const entry = entryOf(encodeJobCommand({ op: "sendJobs", queue: 1, messages }), 0);
   for (let page = 0; page < PAGES; page++) {
     driver.apply(entry);
     for (let batch = 0; batch < 16; batch++)
-      driver.run([{ op: "tombstone", queue: 1, leases: leasesOf(driver, 1, SLOTS / 16, HOUR) }]);
+      driver.run([
+        { op: "tombstone", queue: 1, leases: leasesOf(driver, 1, POSITIONS / 16, HOUR) },
+      ]);
   }
   do driver.run([], 2 * HOUR);
   while (driver.machine.pending());
@@ -42,7 +44,7 @@ test.each([
     expect(receivers.filter((receiver) => receiver !== undefined)).toEqual([]);
   }
   // The last page is not packed until the queue starts another.
-  expect(machine.meter.update().totals.backlog).toBeLessThan(PAGES * 2_100 + SLOTS * 60);
+  expect(machine.meter.update().totals.backlog).toBeLessThan(PAGES * 2_100 + POSITIONS * 60);
 });
 
 test("the store's memory is divided among the queues, also if no entry follows a change", () => {

@@ -147,7 +147,7 @@ export const STACK_BUGS: readonly StackBug[] = [
   }),
   bug("batch-cap-reaches-no-other-worker", "repeats", {
     file: "queue/src/apply/leases/settle-jobs.ts",
-    find: "page.setJob(slot, { ...job, batchCap });",
+    find: "page.setJob(position, { ...job, batchCap });",
     replace: "",
     tuning: SPLITS,
   }),
@@ -159,13 +159,13 @@ export const STACK_BUGS: readonly StackBug[] = [
   }),
   bug("slot-runs-two-jobs", "slots", {
     file: "queue/src/apply/sends/store-message.ts",
-    find: "if (job !== undefined && isSuccessor(page, slot)) {",
+    find: "if (job !== undefined && isSuccessor(page, position)) {",
     replace: "if (false) {",
     tuning: { features: ["history", "slots", "slowJobs"] },
   }),
   bug("running-job-frees-its-unique-slot", "unique-jobs", {
     file: "queue/src/apply/messages/slot-precedence.ts",
-    find: "? isCancelled(page, slot)",
+    find: "? isCancelled(page, position)",
     replace: "? true",
     tuning: UNIQUE_JOBS,
   }),

@@ -1,7 +1,7 @@
 /**
  * The messages that one receive has leased, in grant order. They are kept as ranges, so a follower does no work for
- * each message of a batch. A range consists of consecutive slots of one page whose fencing tokens are consecutive and
- * whose leases are otherwise equal.
+ * each message of a batch. A range consists of consecutive positions of one page whose fencing tokens are consecutive
+ * and whose leases are otherwise equal.
  */
 import type { ByteWriter } from "@kqueuey/base";
 import type { QueuePage } from "../state/queue.ts";
@@ -11,7 +11,7 @@ export class LeasedMessages {
   #count = 0;
   /** The page of each range. The other two arrays keep their capacity, and may have stale values beyond its length. */
   #pages: QueuePage[] = [];
-  readonly #firstSlots: number[] = [];
+  readonly #firstPositions: number[] = [];
   readonly #lengths: number[] = [];
 
   /** The number of messages. */
@@ -26,38 +26,39 @@ export class LeasedMessages {
   }
 
   /** Adds a message as the start of a new range. */
-  add(page: QueuePage, slot: number): void {
-    this.#firstSlots[this.#pages.length] = slot;
+  add(page: QueuePage, position: number): void {
+    this.#firstPositions[this.#pages.length] = position;
     this.#lengths[this.#pages.length] = 1;
     this.#pages.push(page);
     this.#count += 1;
   }
 
-  /** Adds the next `count` slots to the last range. */
+  /** Adds the next `count` positions to the last range. */
   extendRange(count: number): void {
     const last = this.#pages.length - 1;
     this.#lengths[last] = (this.#lengths[last] ?? 0) + count;
     this.#count += count;
   }
 
-  forEachRange(visit: (page: QueuePage, firstSlot: number, length: number) => void): void {
+  forEachRange(visit: (page: QueuePage, firstPosition: number, length: number) => void): void {
     this.#pages.forEach((page, range) => {
-      visit(page, this.#firstSlots[range] ?? 0, this.#lengths[range] ?? 0);
+      visit(page, this.#firstPositions[range] ?? 0, this.#lengths[range] ?? 0);
     });
   }
 
   /** Visits each message with its position in the grant. */
-  forEachMessage(visit: (page: QueuePage, slot: number, position: number) => void): void {
-    let position = 0;
+  forEachMessage(visit: (page: QueuePage, position: number, index: number) => void): void {
+    let index = 0;
     this.forEachRange((page, first, length) => {
-      for (let slot = first; slot < first + length; slot++) visit(page, slot, position++);
+      for (let position = first; position < first + length; position++)
+        visit(page, position, index++);
     });
   }
 
   /** Returns one value for each message. */
-  map<Value>(read: (page: QueuePage, slot: number) => Value): Value[] {
+  map<Value>(read: (page: QueuePage, position: number) => Value): Value[] {
     const values: Value[] = [];
-    this.forEachMessage((page, slot) => values.push(read(page, slot)));
+    this.forEachMessage((page, position) => values.push(read(page, position)));
     return values;
   }
 
@@ -73,8 +74,8 @@ export class LeasedMessages {
   writeSequences(record: ByteWriter): void {
     let first = -1;
     let length = 0;
-    this.forEachRange((page, slot, rangeLength) => {
-      const sequence = page.firstSequence + slot;
+    this.forEachRange((page, position, rangeLength) => {
+      const sequence = page.firstSequence + position;
       if (sequence !== first + length) {
         record.u48(sequence);
         record.u16(0);

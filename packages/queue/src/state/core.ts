@@ -85,8 +85,8 @@ export const STEP = {
 
 /** Settings that affect only speed and memory use. Tests vary them to prove that. */
 export interface MachineTuning {
-  /** A page of the message index is shrunk when it has at least this many slots per live message. */
-  readonly sparseSlots?: number;
+  /** A page of the message index is shrunk when it has at least this many positions per live message. */
+  readonly sparsePositions?: number;
   /** Whether consecutive messages are processed together, which is the default. See ranges.ts. */
   readonly usesRanges?: boolean;
 }
@@ -177,10 +177,10 @@ export class Core {
   /** The observer that the leader has attached. Not replicated. */
   leaseObserver: LeaseObserver | undefined = undefined;
 
-  constructor(group: GroupId, { sparseSlots, usesRanges = true }: MachineTuning = {}) {
+  constructor(group: GroupId, { sparsePositions, usesRanges = true }: MachineTuning = {}) {
     this.group = group;
     this.usesRanges = usesRanges;
-    this.pool = new PagePool(sparseSlots);
+    this.pool = new PagePool(sparsePositions);
   }
 
   /** A lower bound of the second in which the next message outlives its retention period. */

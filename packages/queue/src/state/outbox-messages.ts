@@ -1,5 +1,5 @@
 /**
- * Finds the messages of an outbox, and reads and writes their tags. A message's slot holds everything that is
+ * Finds the messages of an outbox, and reads and writes their tags. A message's position holds everything that is
  * replicated. Its token is its number in the outbox, its deadline is the time at which it entered, and its lease
  * duration is a tag: the index of its purpose times 2, plus 1 once it is shipped, plus 256 once it has survived a
  * purge. The tag of a copy has more fields: see copy-tag.ts.
@@ -25,9 +25,10 @@ export const SURVIVOR = 256;
 export function findInOutbox(core: Core, item: OutboxItem): Located | undefined {
   const page = core.outboxOwner(item.queue)?.find(item.sequence);
   if (page === undefined) return undefined;
-  const slot = item.sequence - page.firstSequence;
-  const isThere = page.state(slot) === STATE.outbox && page.targetQueue(slot) === item.target;
-  return isThere ? { page, slot } : undefined;
+  const position = item.sequence - page.firstSequence;
+  const isThere =
+    page.state(position) === STATE.outbox && page.targetQueue(position) === item.target;
+  return isThere ? { page, position } : undefined;
 }
 
 /** Yields the messages of a lane, oldest first. The lane must not change meanwhile. */
@@ -45,13 +46,13 @@ export function movesIn(queue: QueueState, lane: OutboxLane): Located[] {
 }
 
 /** Finds a message's position by binary search, because the outbox numbers in a lane ascend. */
-export function positionIn(lane: OutboxLane, { page, slot }: Located): number {
-  const number = page.token(slot);
+export function positionIn(lane: OutboxLane, { page, position }: Located): number {
+  const number = page.token(position);
   let low = 0;
   for (let high = lane.length - 1; low < high; ) {
     const middle = (low + high) >>> 1;
     const other = locateInLane(page.queue, lane.at(middle));
-    if (other.page.token(other.slot) < number) low = middle + 1;
+    if (other.page.token(other.position) < number) low = middle + 1;
     else high = middle;
   }
   return low;
@@ -68,25 +69,25 @@ export function countInOutbox(core: Core, page: QueuePage): number {
 }
 
 /** Returns why the message is in the outbox, or undefined if its tag is invalid. */
-export function purposeOf({ page, slot }: Located): Purpose | undefined {
+export function purposeOf({ page, position }: Located): Purpose | undefined {
   const mask = page.queue.topic === undefined ? ~SURVIVOR : PURPOSE_MASK;
-  return PURPOSES[(page.leaseMs(slot) & mask) >>> 1];
+  return PURPOSES[(page.leaseMs(position) & mask) >>> 1];
 }
 
 /** Whether the outbox message is part of a shipment in flight, so that its target may already have it. */
-export function isShipped({ page, slot }: Located): boolean {
-  return (page.leaseMs(slot) & SHIPPED) !== 0;
+export function isShipped({ page, position }: Located): boolean {
+  return (page.leaseMs(position) & SHIPPED) !== 0;
 }
 
 /** Marks an outbox message as shipped, or as waiting again. */
-export function setShipped(core: Core, { page, slot }: Located, shipped: boolean): void {
+export function setShipped(core: Core, { page, position }: Located, shipped: boolean): void {
   core.touch(page);
-  page.setLeaseMs(slot, (page.leaseMs(slot) & ~SHIPPED) | (shipped ? SHIPPED : 0));
+  page.setLeaseMs(position, (page.leaseMs(position) & ~SHIPPED) | (shipped ? SHIPPED : 0));
 }
 
 /** Whether the message's queue was purged or deleted after the message had left it. It can then never return. */
-export function isSurvivor({ page, slot }: Located): boolean {
-  return (page.leaseMs(slot) & SURVIVOR) !== 0;
+export function isSurvivor({ page, position }: Located): boolean {
+  return (page.leaseMs(position) & SURVIVOR) !== 0;
 }
 
 /** Whether a tag is that of a move task's message. */

@@ -79,8 +79,8 @@ export class QueueJobs {
   readonly wakeupOf: Map<number, NumberedTimer> = new Map();
   /** The sequence numbers of each slot's messages. If there are two, the first is in flight and the second waits. */
   slots: ShardedMap<string, number[]> = new ShardedMap();
-  /** The positions of the messages that have replaced another in place, by the sequence numbers of their ids. */
-  positions: ShardedMap<number, number> = new ShardedMap();
+  /** The sequence numbers at which the messages that have replaced another are stored, by those of their ids. */
+  storedSequences: ShardedMap<number, number> = new ShardedMap();
   #overrides: readonly GroupOverride[] | undefined = undefined;
   #limits: Map<string, Limit> = new Map();
 

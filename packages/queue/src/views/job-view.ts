@@ -83,7 +83,7 @@ export class JobsView {
     const queue = this.#core.queues.get(queueId);
     const found = queue && locate(queue, sequence);
     const { slot, isUnique, movedSlot, ttlMs, keepResultMs } =
-      found?.page.job(found.slot) ?? PLAIN_JOB;
+      found?.page.job(found.position) ?? PLAIN_JOB;
     const order = movedSlot?.order;
     return {
       slot: movedSlot?.name ?? slot,

@@ -92,9 +92,9 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/messages/state-transitions.ts",
-        find: "if (isOfTenant(page, slot)) queue.fair?.changeInFlight(page.group(slot), -1);",
-        replace: `if (isOfTenant(page, slot) && page.visibleAt(slot) > core.now) {
-        queue.fair?.changeInFlight(page.group(slot), -1);
+        find: "if (isOfTenant(page, position)) queue.fair?.changeInFlight(page.group(position), -1);",
+        replace: `if (isOfTenant(page, position) && page.visibleAt(position) > core.now) {
+        queue.fair?.changeInFlight(page.group(position), -1);
       }`,
       },
     ],
@@ -108,13 +108,13 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/views/checkpoints/page-linking.ts",
-        find: "  retainTenant(fair, page, slot);",
+        find: "  retainTenant(fair, page, position);",
         // The last message keeps its group, because loading would detect a group without messages.
-        replace: `  if (page.state(slot) === STATE.leased && fair.tenants.messageCount(group) > 0) {
-    page.setGroup(slot, 0);
+        replace: `  if (page.state(position) === STATE.leased && fair.tenants.messageCount(group) > 0) {
+    page.setGroup(position, 0);
     return true;
   }
-  retainTenant(fair, page, slot);`,
+  retainTenant(fair, page, position);`,
       },
     ],
     caughtBy: ["quiet-first", "state-equality"],
@@ -127,8 +127,8 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/views/checkpoints/page-linking.ts",
-        find: "  if (page.state(slot) === STATE.leased) fair.changeInFlight(group, 1);",
-        replace: "  if (page.state(slot) === STATE.outbox) fair.changeInFlight(group, 1);",
+        find: "  if (page.state(position) === STATE.leased) fair.changeInFlight(group, 1);",
+        replace: "  if (page.state(position) === STATE.outbox) fair.changeInFlight(group, 1);",
       },
     ],
     // The state machine validates the checkpoint on loading and rejects it.
@@ -176,8 +176,8 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/moves/move.ts",
-        find: "const origin = { ...originFor(page, slot), source: 0, enqueuedSecond, countOnArrival: 0 };",
-        replace: `const from = originFor(page, slot);
+        find: "const origin = { ...originFor(page, position), source: 0, enqueuedSecond, countOnArrival: 0 };",
+        replace: `const from = originFor(page, position);
   const groupKey = page.queue.fifo === undefined ? undefined : from.groupKey;
   const origin = { ...from, groupKey, source: 0, enqueuedSecond, countOnArrival: 0 };`,
       },

@@ -41,9 +41,9 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/receives/receive-fifo.ts",
-        find: "    if (state !== STATE.fresh && state !== STATE.redelivered) return true;\n    reference = page.next(slot);",
+        find: "    if (state !== STATE.fresh && state !== STATE.redelivered) return true;\n    reference = page.next(position);",
         replace:
-          "    reference = page.next(slot);\n    if (state !== STATE.fresh && state !== STATE.redelivered) continue;",
+          "    reference = page.next(position);\n    if (state !== STATE.fresh && state !== STATE.redelivered) continue;",
       },
       {
         file: "queue/src/apply/receives/receive-fifo.ts",
@@ -55,9 +55,9 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
       },
       {
         file: "queue/src/apply/receives/receive-fifo.ts",
-        find: "    call.leased.add(page, slot);\n  }\n  return true;",
+        find: "    call.leased.add(page, position);\n  }\n  return true;",
         replace:
-          "    call.leased.add(page, slot);\n  }\n  if (fifo.groups.ticket(group) > 0) fifo.groups.leaveRound(group);\n  return true;",
+          "    call.leased.add(page, position);\n  }\n  if (fifo.groups.ticket(group) > 0) fifo.groups.leaveRound(group);\n  return true;",
       },
     ],
     caughtBy: ["group-lock", "fifo-order"],
@@ -70,9 +70,9 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/receives/receive-fifo.ts",
-        find: "    if (state !== STATE.fresh && state !== STATE.redelivered) return true;\n    reference = page.next(slot);",
+        find: "    if (state !== STATE.fresh && state !== STATE.redelivered) return true;\n    reference = page.next(position);",
         replace:
-          "    reference = page.next(slot);\n    if (state !== STATE.fresh && state !== STATE.redelivered) continue;",
+          "    reference = page.next(position);\n    if (state !== STATE.fresh && state !== STATE.redelivered) continue;",
       },
     ],
     caughtBy: ["group-lock", "fifo-order"],
@@ -85,11 +85,11 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/order/fifo.ts",
-        find: "  if (fifo.groups.first(group) === referenceTo(page, slot))\n    joinRoundIfReady(core, page.queue, group);\n}",
-        replace: `  const reference = referenceTo(page, slot);
-  if (page.state(slot) === STATE.redelivered && fifo.groups.last(group) !== reference) {
-    unlink(core, page, slot);
-    linkLast(core.pool, fifo, page, slot);
+        find: "  if (fifo.groups.first(group) === referenceTo(page, position))\n    joinRoundIfReady(core, page.queue, group);\n}",
+        replace: `  const reference = referenceTo(page, position);
+  if (page.state(position) === STATE.redelivered && fifo.groups.last(group) !== reference) {
+    unlink(core, page, position);
+    linkLast(core.pool, fifo, page, position);
     fifo.groups.release(group);
   }
   if (fifo.groups.first(group) === reference) joinRoundIfReady(core, page.queue, group);
@@ -121,9 +121,8 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/moves/move.ts",
-        find: "  return fifo === undefined || fifo.groups.first(page.group(slot)) === referenceTo(page, slot);",
-        replace:
-          "  return fifo === undefined || page.group(slot) > 0 || referenceTo(page, slot) > 0;",
+        find: "fifo.groups.first(page.group(position)) === referenceTo(page, position)",
+        replace: "page.group(position) > 0 || referenceTo(page, position) > 0",
       },
       // With as few groups as the workload has, a task would list their heads and skip the faulty scan.
       {

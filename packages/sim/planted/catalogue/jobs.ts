@@ -56,7 +56,7 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/dead-letters/dead-letter.ts",
-        find: "  if (dropIfCancelled(core, page, slot)) return true;\n",
+        find: "  if (dropIfCancelled(core, page, position)) return true;\n",
         replace: "",
       },
     ],
@@ -98,8 +98,8 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/changes/change-message.ts",
-        find: "  putDue(core, page, slot, dueAt);",
-        replace: "  putDue(core, page, slot, core.now);",
+        find: "  putDue(core, page, position, dueAt);",
+        replace: "  putDue(core, page, position, core.now);",
       },
     ],
     caughtBy: ["due-times"],
@@ -112,8 +112,8 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/messages/retention.ts",
-        find: "enqueuedSecond === page.enqueuedSecond(slot)",
-        replace: "enqueuedSecond >= page.enqueuedSecond(slot)",
+        find: "enqueuedSecond === page.enqueuedSecond(position)",
+        replace: "enqueuedSecond >= page.enqueuedSecond(position)",
       },
     ],
     caughtBy: ["message-fate", "counters"],
@@ -126,8 +126,8 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/leases/retry.ts",
-        find: "retryAfter(core, page, slot, delayMs ?? 0);",
-        replace: "retryAfter(core, page, slot, 0);",
+        find: "retryAfter(core, page, position, delayMs ?? 0);",
+        replace: "retryAfter(core, page, position, 0);",
       },
     ],
     caughtBy: ["due-times"],
@@ -157,8 +157,8 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/sends/store-message.ts",
-        find: "if (job !== undefined && isSuccessor(page, slot)) {",
-        replace: "if (job !== undefined && isSuccessor(page, slot) && dueAt > core.now) {",
+        find: "if (job !== undefined && isSuccessor(page, position)) {",
+        replace: "if (job !== undefined && isSuccessor(page, position) && dueAt > core.now) {",
       },
       // Without this, the end of the first message would fail an assertion before the checker could report.
       {
@@ -196,9 +196,9 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/sends/store-message.ts",
-        find: `  core.releasedBodies.add(page.entry(slot), 1);
+        find: `  core.releasedBodies.add(page.entry(position), 1);
   core.addedBodies.add(core.appliedIndex, 1);
-  page.replaceBody(slot, core.appliedIndex, message.offset, sizeClassOf(message.length));`,
+  page.replaceBody(position, core.appliedIndex, message.offset, sizeClassOf(message.length));`,
         replace: "",
       },
     ],
@@ -212,9 +212,9 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/dead-letters/dead-letter.ts",
-        find: "  if (!hasExpired(core, page, slot)) return false;\n",
-        replace: `  if (hasExpired(core, page, slot)) startTimeToLive(core, { page, slot }, core.now);
-  if (!hasExpired(core, page, slot)) return false;
+        find: "  if (!hasExpired(core, page, position)) return false;\n",
+        replace: `  if (hasExpired(core, page, position)) startTimeToLive(core, { page, position }, core.now);
+  if (!hasExpired(core, page, position)) return false;
 `,
       },
       {
@@ -247,8 +247,8 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/leases/settle-jobs.ts",
-        find: "{ ...(page.job(slot) ?? PLAIN_JOB), progress }",
-        replace: "page.job(slot) ?? PLAIN_JOB",
+        find: "{ ...(page.job(position) ?? PLAIN_JOB), progress }",
+        replace: "page.job(position) ?? PLAIN_JOB",
       },
     ],
     caughtBy: ["job-state"],
@@ -452,7 +452,7 @@ const WORKFLOW_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/leases/settle.ts",
-        find: 'recordFinished(core, page, slot, "done");',
+        find: 'recordFinished(core, page, position, "done");',
         replace: "core.touch(queue);",
       },
     ],

@@ -38,9 +38,9 @@ export const MOVE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/moves/move.ts",
-        find: '  relocate(core, { page, slot }, target, { origin, firstReceived: 0, failure: "" });',
+        find: '  relocate(core, { page, position }, target, { origin, firstReceived: 0, failure: "" });',
         replace:
-          '  appendMovedMessage(core, target, { entry: page.entry(slot), offset: page.offset(slot), sizeClass: page.sizeClass(slot) }, { origin, firstReceived: 0, failure: "" });\n  putReady(core, page, slot);',
+          '  appendMovedMessage(core, target, { entry: page.entry(position), offset: page.offset(position), sizeClass: page.sizeClass(position) }, { origin, firstReceived: 0, failure: "" });\n  putReady(core, page, position);',
       },
       {
         file: "queue/src/apply/moves/move.ts",
@@ -63,9 +63,9 @@ export const MOVE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/dead-letters/dead-letter.ts",
-        find: "  removeMessage(core, page, slot);\n  appendMovedMessage(core, target, body, { job, ...arrival });",
+        find: "  removeMessage(core, page, position);\n  appendMovedMessage(core, target, body, { job, ...arrival });",
         replace:
-          "  removeMessage(core, page, slot);\n  if (arrival.origin.source !== 0) appendMovedMessage(core, target, body, { job, ...arrival });",
+          "  removeMessage(core, page, position);\n  if (arrival.origin.source !== 0) appendMovedMessage(core, target, body, { job, ...arrival });",
       },
     ],
     caughtBy: ["counters", "message-fate"],

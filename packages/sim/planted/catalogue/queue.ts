@@ -71,13 +71,15 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/receives/granting.ts",
-        find: "if (leaseMs > 0) putLeased(core, page, slot, core.now + leaseMs);",
-        replace: "if (leaseMs > 0) putLeased(core, page, slot, core.now + Math.ceil(leaseMs / 2));",
+        find: "if (leaseMs > 0) putLeased(core, page, position, core.now + leaseMs);",
+        replace:
+          "if (leaseMs > 0) putLeased(core, page, position, core.now + Math.ceil(leaseMs / 2));",
       },
       {
         file: "queue/src/apply/receives/receive.ts",
         find: "deadlines[i] = deadline;",
-        replace: "deadlines[i] = grant.replayed ? page.visibleAt(slot) : core.now + grant.leaseMs;",
+        replace:
+          "deadlines[i] = grant.replayed ? page.visibleAt(position) : core.now + grant.leaseMs;",
       },
     ],
     caughtBy: ["one-lease-at-a-time", "no-early-redelivery"],
@@ -92,12 +94,12 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
         file: "queue/src/views/checkpoints/page-linking.ts",
         find: "page.oldestSecond = Math.min(page.oldestSecond, second);",
         replace: `page.oldestSecond = Math.min(page.oldestSecond, second);
-    if (page.receivesHere(slot) > 1) {
-      page.setLease(slot, {
-        token: page.token(slot),
-        leaseMs: page.leaseMs(slot),
-        firstReceived: page.firstReceived(slot),
-        count: page.countOnArrival(slot) + 1,
+    if (page.receivesHere(position) > 1) {
+      page.setLease(position, {
+        token: page.token(position),
+        leaseMs: page.leaseMs(position),
+        firstReceived: page.firstReceived(position),
+        count: page.countOnArrival(position) + 1,
       });
     }`,
       },
@@ -132,8 +134,8 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/leases/settle.ts",
-        find: "const count = page.receiveCount(slot) - 1;",
-        replace: "const count = page.receiveCount(slot);",
+        find: "const count = page.receiveCount(position) - 1;",
+        replace: "const count = page.receiveCount(position);",
       },
     ],
     caughtBy: ["receive-count", "responses"],
@@ -146,7 +148,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/state/order/deadline-index.ts",
-        find: "listedAt === dueAt ? listed < slot : listedAt < dueAt",
+        find: "listedAt === dueAt ? listed < position : listedAt < dueAt",
         replace: "listedAt < dueAt",
       },
     ],
@@ -195,9 +197,9 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/dead-letters/dead-letter.ts",
-        find: "  removeMessage(core, page, slot);\n  appendMovedMessage(core, target, body, { job, ...arrival });",
-        replace: `  page.setLease(slot, { token: 0, leaseMs: 0, firstReceived: 0, count: 0 });
-  putReady(core, page, slot);
+        find: "  removeMessage(core, page, position);\n  appendMovedMessage(core, target, body, { job, ...arrival });",
+        replace: `  page.setLease(position, { token: 0, leaseMs: 0, firstReceived: 0, count: 0 });
+  putReady(core, page, position);
   appendMovedMessage(core, target, body, { job, ...arrival });`,
       },
     ],
@@ -215,8 +217,8 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/dead-letters/dead-letter.ts",
-        find: "page.receivesHere(slot) >= policy.maximumReceives;",
-        replace: "page.receivesHere(slot) > policy.maximumReceives;",
+        find: "page.receivesHere(position) >= policy.maximumReceives;",
+        replace: "page.receivesHere(position) > policy.maximumReceives;",
       },
     ],
     caughtBy: ["audited-dead-letters"],
@@ -229,9 +231,9 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/messages/state-transitions.ts",
-        find: "      core.deadlines.remove(page, slot);\n      queue.inFlight -= 1;",
+        find: "      core.deadlines.remove(page, position);\n      queue.inFlight -= 1;",
         replace:
-          "      core.deadlines.remove(page, slot);\n      queue.inFlight -= page.receiveCount(slot) > 2 ? 0 : 1;",
+          "      core.deadlines.remove(page, position);\n      queue.inFlight -= page.receiveCount(position) > 2 ? 0 : 1;",
       },
     ],
     caughtBy: ["counters"],
@@ -291,8 +293,8 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
       },
       {
         file: "queue/src/views/invariants/invariants.ts",
-        find: "if (state !== STATE.outbox && page.token(slot) >= queue.nextToken)",
-        replace: "if (state !== STATE.outbox && page.token(slot) >= queue.nextToken + 50)",
+        find: "if (state !== STATE.outbox && page.token(position) >= queue.nextToken)",
+        replace: "if (state !== STATE.outbox && page.token(position) >= queue.nextToken + 50)",
       },
     ],
     caughtBy: ["stale-receipt", "responses"],
@@ -308,8 +310,9 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/leases/settle.ts",
-        find: "  putLeased(core, page, slot, core.now + ms);",
-        replace: "  putLeased(core, page, slot, Math.min(page.visibleAt(slot), core.now + ms));",
+        find: "  putLeased(core, page, position, core.now + ms);",
+        replace:
+          "  putLeased(core, page, position, Math.min(page.visibleAt(position), core.now + ms));",
       },
     ],
     caughtBy: ["one-lease-at-a-time", "no-early-redelivery", "counters"],
@@ -322,9 +325,9 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/leases/settle.ts",
-        find: "  deleteMessage(core, page, slot);",
+        find: "  deleteMessage(core, page, position);",
         replace:
-          "  if (page.receiveCount(slot) === 2) requeue(core, page, slot);\n  else deleteMessage(core, page, slot);",
+          "  if (page.receiveCount(position) === 2) requeue(core, page, position);\n  else deleteMessage(core, page, position);",
       },
     ],
     caughtBy: ["tombstone-final"],

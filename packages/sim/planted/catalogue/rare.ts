@@ -39,9 +39,8 @@ export const RARE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/leases/settle.ts",
-        find: "      return ms === 0 && !isBackingOff(page, slot) ? SETTLED.ok : extend(core, page, { slot, ms });",
-        replace:
-          "      return ms < EXTEND_REVIVES ? SETTLED.ok : extend(core, page, { slot, ms });",
+        find: "return ms === 0 && !isBackingOff(page, position)",
+        replace: "return ms < EXTEND_REVIVES",
       },
     ],
     caughtBy: ["counters"],

@@ -107,12 +107,12 @@ export const REPLICA_BUGS: readonly PlantedBug[] = [
       const queue = core.queues.get(id);
       for (let position = 0; position < (queue?.pages.length ?? 0); position++) {
         const page = queue?.pages.at(position);
-        for (let slot = 0; slot < (page?.used ?? 0); slot++) {
-          if (page === undefined || page.state(slot) !== STATE.leased) continue;
+        for (let position = 0; position < (page?.used ?? 0); position++) {
+          if (page === undefined || page.state(position) !== STATE.leased) continue;
           core.touch(page);
           core.touch(page.queue);
-          detach(core, page, slot);
-          putReady(core, page, slot);
+          detach(core, page, position);
+          putReady(core, page, position);
         }
       }
     }

@@ -264,9 +264,9 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/views/messages/live-bodies.ts",
-        find: "if (entry < range.from || entry > range.upTo || page.state(slot) === STATE.dead) continue;",
+        find: "if (entry < range.from || entry > range.upTo || page.state(position) === STATE.dead) continue;",
         replace:
-          "if (entry < range.from || entry > range.upTo || page.state(slot) === STATE.dead || slot % 5 === 4) continue;",
+          "if (entry < range.from || entry > range.upTo || page.state(position) === STATE.dead || position % 5 === 4) continue;",
       },
     ],
     caughtBy: ["run"],

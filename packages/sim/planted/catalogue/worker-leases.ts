@@ -26,7 +26,7 @@ export const WORKER_LEASE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/entries/housekeeping.ts",
-        find: "isUnclaimed(page, slot)",
+        find: "isUnclaimed(page, position)",
         replace: "false",
       },
     ],
@@ -40,7 +40,7 @@ export const WORKER_LEASE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/leases/worker-leases.ts",
-        find: "keepMarks(page, slot, ~MARK_UNCLAIMED);",
+        find: "keepMarks(page, position, ~MARK_UNCLAIMED);",
         replace: "",
       },
     ],
@@ -54,7 +54,7 @@ export const WORKER_LEASE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/entries/housekeeping.ts",
-        find: "wasLeased && extendByGrace(core, page, slot)",
+        find: "wasLeased && extendByGrace(core, page, position)",
         replace: "false",
       },
     ],

@@ -109,7 +109,7 @@ export class Deployment {
 
   /** Whether a search for a message id has reached its lowered cap. */
   get hasPartialSearch(): boolean {
-    return this.#stack.reachedCaps.has("cap:scannedSlots");
+    return this.#stack.reachedCaps.has("cap:scannedPositions");
   }
 
   /** The engines and their disks. */

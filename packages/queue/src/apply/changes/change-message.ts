@@ -46,7 +46,7 @@ export function applyChangeMessage(core: Core, call: Call): void {
 function refusable(core: Core, queue: QueueState, { message }: MessageChange): StoredMessage[] {
   if (!core.rules.hasUniqueSlots || typeof message === "string") return [];
   const found = locate(queue, message);
-  if (found?.page.job(found.slot)?.movedSlot === undefined) return [];
+  if (found?.page.job(found.position)?.movedSlot === undefined) return [];
   return [{ queueId: queue.id, sequence: asSequence(message) }];
 }
 
@@ -57,16 +57,16 @@ function change(
 ): JobResult {
   const sequence = typeof message === "string" ? queue.jobs?.slots.get(message)?.at(-1) : message;
   const found = sequence === undefined ? undefined : locate(queue, sequence);
-  const state = found?.page.state(found.slot) ?? STATE.dead;
+  const state = found?.page.state(found.position) ?? STATE.dead;
   if (found === undefined || state === STATE.dead) return "gone";
-  if (isAcknowledged(found.page, found.slot)) return "gone";
-  const actual = origin && originFor(found.page, found.slot);
+  if (isAcknowledged(found.page, found.position)) return "gone";
+  const actual = origin && originFor(found.page, found.position);
   if (actual?.queue !== origin?.queue || actual?.sequence !== origin?.sequence) return "gone";
   if (state === STATE.leased && !includesRunning) return "in-flight";
   if (state === STATE.outbox) return "moving";
   core.touch(queue);
   restartRetryWindow(core, queue);
-  core.chain.number(found.page.firstSequence + found.slot);
+  core.chain.number(found.page.firstSequence + found.position);
   switch (action) {
     case "cancel":
       if (includesRunning) cancelRunning(core, found, message);
@@ -87,7 +87,7 @@ function cancelRunning(core: Core, found: Located, named: MessageChange["message
   const { queue } = found.page;
   const first =
     typeof named === "string" ? locate(queue, queue.jobs?.slots.get(named)?.[0] ?? 0) : found;
-  if (first?.page.state(first.slot) === STATE.leased) cancelLease(core, first);
+  if (first?.page.state(first.position) === STATE.leased) cancelLease(core, first);
 }
 
 function reschedule(
@@ -96,29 +96,29 @@ function reschedule(
   dueAt: number,
   retainsFromDue = false,
 ): JobResult {
-  const { page, slot } = message;
+  const { page, position } = message;
   // Many messages can expire at once, and this one may be waiting for its turn to be removed.
-  if (hasExpired(core, page, slot) && !awaitsDelayChange(page, slot)) return "gone";
-  if (!retainsFromDue && dueAt > core.now && outlivesRetention(core, page, slot, dueAt))
+  if (hasExpired(core, page, position) && !awaitsDelayChange(page, position)) return "gone";
+  if (!retainsFromDue && dueAt > core.now && outlivesRetention(core, page, position, dueAt))
     return "too-late";
   core.touch(page);
   core.chain.number(dueAt);
   if (retainsFromDue) restartRetention(core, message, dueAt);
-  if (isSuccessor(page, slot)) {
-    page.setJob(slot, { ...(page.job(slot) ?? PLAIN_JOB), dueAt });
+  if (isSuccessor(page, position)) {
+    page.setJob(position, { ...(page.job(position) ?? PLAIN_JOB), dueAt });
     return "rescheduled";
   }
-  detach(core, page, slot);
-  if (page.receivesHere(slot) === 0) startTimeToLive(core, message, dueAt);
-  putDue(core, page, slot, dueAt);
-  exemptFromDelayChanges(core, page, slot);
+  detach(core, page, position);
+  if (page.receivesHere(position) === 0) startTimeToLive(core, message, dueAt);
+  putDue(core, page, position, dueAt);
+  exemptFromDelayChanges(core, page, position);
   return "rescheduled";
 }
 
 /** Returns a dead letter to its source. Unlike a move task, it may exceed the source's maximum length. */
 function retry(core: Core, message: Located): JobResult {
-  const { page, slot } = message;
-  const source = page.sourceQueue(slot);
+  const { page, position } = message;
+  const source = page.sourceQueue(position);
   if (source === 0) return "not-dead-letter";
   const here = core.queues.get(source);
   const target = here?.sealedAtMs === undefined ? here : undefined;
@@ -128,10 +128,10 @@ function retry(core: Core, message: Located): JobResult {
       : !canTakeFrom(target, page.queue)
   )
     return "source-gone";
-  const arrival = { job: page.job(slot), order: orderOf(message) };
+  const arrival = { job: page.job(position), order: orderOf(message) };
   if (target !== undefined && hasSlotConflict(core, target, arrival)) return "slot-conflict";
   core.touch(page);
-  detach(core, page, slot);
+  detach(core, page, position);
   if (target === undefined) putOutbox(core, message, source, "retry");
   else moveAsNew(core, message, target);
   return "retried";

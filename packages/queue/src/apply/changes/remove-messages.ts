@@ -25,17 +25,17 @@ export function applyRemoveMessages(core: Core, call: Call): void {
 function remove(core: Core, queue: QueueState, removal: Removal): number {
   const found = locate(queue, removal.sequence);
   if (found === undefined) return SETTLED.gone;
-  const { page, slot } = found;
-  const state = page.state(slot);
+  const { page, position } = found;
+  const state = page.state(position);
   if (state === STATE.dead) return SETTLED.gone;
-  const id = originFor(page, slot);
+  const id = originFor(page, position);
   const isSame = id.queue === removal.originQueue && id.sequence === removal.originSequence;
   if (!isSame) return SETTLED.gone;
   if (state === STATE.leased || state === STATE.outbox) return SETTLED.stale;
   core.touch(page);
   core.chain.number(removal.sequence);
-  detach(core, page, slot);
-  recordFinished(core, page, slot, "moved");
-  deleteMessage(core, page, slot);
+  detach(core, page, position);
+  recordFinished(core, page, position, "moved");
+  deleteMessage(core, page, position);
   return SETTLED.ok;
 }

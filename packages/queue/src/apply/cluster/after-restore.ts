@@ -69,7 +69,9 @@ export function completeRestore(core: Core, backupId: string, wallMs: number): v
   core.restoreCompletedIndex = core.appliedIndex;
 }
 
-/** Advances the queue ids, run numbers, fencing tokens and sequence numbers past all that were issued before `wallMs`. */
+/**
+ * Advances the queue ids, run numbers, fencing tokens and sequence numbers past all that were issued before `wallMs`.
+ */
 export function advanceCounters(core: Core, wallMs: number): void {
   const times = { backupMs: core.wall, nowMs: usableWallMs(wallMs), offset: 0 };
   core.catalogue.nextQueueId = advanced(core.catalogue.nextQueueId, QUEUE_IDS, times);
@@ -136,10 +138,10 @@ export function endAllLeases(core: Core, pages: Iterable<QueuePage> = core.pool.
   for (const page of [...pages]) {
     if (page.purged) continue;
     core.touch(page.queue);
-    for (let slot = 0; slot < page.used && page.live > 0; slot++) {
-      if (page.state(slot) !== STATE.leased) continue;
-      page.clearFlag(slot, FLAG_REISSUED);
-      undoLease(core, page, slot);
+    for (let position = 0; position < page.used && page.live > 0; position++) {
+      if (page.state(position) !== STATE.leased) continue;
+      page.clearFlag(position, FLAG_REISSUED);
+      undoLease(core, page, position);
     }
   }
 }

@@ -81,70 +81,70 @@ export function hasDeadLetterQueue(core: Core, queue: QueueState): boolean {
 }
 
 /** Whether the message has reached its maximum receive count and must not be granted again. */
-export function isExhausted(core: Core, page: QueuePage, slot: number): boolean {
+export function isExhausted(core: Core, page: QueuePage, position: number): boolean {
   if (page.queue.attributes.deadLetter === undefined) return false;
   const policy = policyOf(core, page.queue);
-  return policy !== undefined && page.receivesHere(slot) >= policy.maximumReceives;
+  return policy !== undefined && page.receivesHere(position) >= policy.maximumReceives;
 }
 
 /** Makes a detached message ready again, or dead-letters it if it has reached its maximum receive count. */
-export function requeue(core: Core, page: QueuePage, slot: number): void {
-  if (deadLettersImmediately(page) && isExhausted(core, page, slot))
-    moveToDeadLetterQueue(core, page, slot);
-  else if (!dropIfObsolete(core, page, slot)) putReady(core, page, slot);
+export function requeue(core: Core, page: QueuePage, position: number): void {
+  if (deadLettersImmediately(page) && isExhausted(core, page, position))
+    moveToDeadLetterQueue(core, page, position);
+  else if (!dropIfObsolete(core, page, position)) putReady(core, page, position);
 }
 
 /**
  * Removes a detached message that must not be delivered again, because it was cancelled, its slot has a newer message
  * or its time to live has ended. Returns whether it did.
  */
-export function dropIfObsolete(core: Core, page: QueuePage, slot: number): boolean {
+export function dropIfObsolete(core: Core, page: QueuePage, position: number): boolean {
   if (page.jobs === undefined) return false;
-  if (dropIfCancelled(core, page, slot)) return true;
-  if (successorOf(page, slot) !== undefined) {
+  if (dropIfCancelled(core, page, position)) return true;
+  if (successorOf(page, position) !== undefined) {
     countEvent(page.queue, "replaced");
-    storeResult(core, { page, slot }, "cancelled");
-    deleteMessage(core, page, slot);
+    storeResult(core, { page, position }, "cancelled");
+    deleteMessage(core, page, position);
     return true;
   }
-  if (!hasExpired(core, page, slot)) return false;
-  expireMessage(core, page, slot);
+  if (!hasExpired(core, page, position)) return false;
+  expireMessage(core, page, position);
   return true;
 }
 
 /** Dead-letters or deletes a detached message whose time to live has ended. */
-export function expireMessage(core: Core, page: QueuePage, slot: number): void {
+export function expireMessage(core: Core, page: QueuePage, position: number): void {
   const { queue } = page;
   core.chain.mix(STEP.timeToLive);
-  core.chain.number(page.firstSequence + slot);
+  core.chain.number(page.firstSequence + position);
   // A FIFO message that has had its last attempt is still in its queue until a receive finds it.
-  if (isExhausted(core, page, slot)) {
-    moveToDeadLetterQueue(core, page, slot);
+  if (isExhausted(core, page, position)) {
+    moveToDeadLetterQueue(core, page, position);
     return;
   }
   countEvent(queue, "ttlExpired");
   core.clockJournal.addExpiry(queue.name);
   if (queue.attributes.jobs?.deadLetterExpired === true && hasDeadLetterQueue(core, queue)) {
-    page.setFailure(slot, EXPIRED);
-    moveToDeadLetterQueue(core, page, slot, "expired");
+    page.setFailure(position, EXPIRED);
+    moveToDeadLetterQueue(core, page, position, "expired");
     return;
   }
   queue.ttlExpiries ??= new ExpiryRecord();
-  recordExpiry(core, page, slot, queue.ttlExpiries);
-  deleteMessage(core, page, slot);
+  recordExpiry(core, page, position, queue.ttlExpiries);
+  deleteMessage(core, page, position);
 }
 
 /** Records that a message is about to be deleted because its retention period or its time to live has ended. */
 export function recordExpiry(
   core: Core,
   page: QueuePage,
-  slot: number,
+  position: number,
   record: ExpiryRecord,
 ): void {
-  const origin = page.originQueue(slot);
-  if (origin === 0) record.add(page.queue.id, page.firstSequence + slot, core.wall);
-  else record.add(origin, page.originSequence(slot), core.wall);
-  storeResult(core, { page, slot }, "expired");
+  const origin = page.originQueue(position);
+  if (origin === 0) record.add(page.queue.id, page.firstSequence + position, core.wall);
+  else record.add(origin, page.originSequence(position), core.wall);
+  storeResult(core, { page, position }, "expired");
 }
 
 /**
@@ -159,49 +159,49 @@ export function deadLettersImmediately(page: QueuePage): boolean {
 export function moveToDeadLetterQueue(
   core: Core,
   page: QueuePage,
-  slot: number,
+  position: number,
   ending: "dead" | "expired" = "dead",
 ): void {
-  if (dropIfCancelled(core, page, slot)) return;
+  if (dropIfCancelled(core, page, position)) return;
   const queue = page.queue;
   const policy = policyOf(core, queue);
   assert(policy !== undefined, "dead-lettering requires a usable dead-letter policy");
   countEvent(queue, "deadLettered");
-  storeResult(core, { page, slot }, ending);
+  storeResult(core, { page, position }, ending);
   core.chain.mix(STEP.move);
   core.chain.number(queue.id);
-  core.chain.number(page.firstSequence + slot);
+  core.chain.number(page.firstSequence + position);
   core.chain.number(policy.queueId);
   const target = isElsewhere(core, policy) ? undefined : core.queues.get(policy.queueId);
   if (target === undefined) {
-    putOutbox(core, { page, slot }, policy.queueId, "dead-letter");
+    putOutbox(core, { page, position }, policy.queueId, "dead-letter");
     return;
   }
   const arrival: Arrival = {
-    origin: originFor(page, slot),
-    firstReceived: page.firstReceived(slot),
-    failure: page.failure(slot),
+    origin: originFor(page, position),
+    firstReceived: page.firstReceived(position),
+    failure: page.failure(position),
   };
-  relocate(core, { page, slot }, target, arrival);
+  relocate(core, { page, position }, target, arrival);
 }
 
 /** Atomically moves a detached message to another queue of this Raft group. */
 export function relocate(
   core: Core,
-  from: { readonly page: QueuePage; readonly slot: number },
+  from: { readonly page: QueuePage; readonly position: number },
   target: QueueState,
   arrival: Arrival,
 ): void {
-  const { page, slot } = from;
+  const { page, position } = from;
   core.touch(target);
   const body = {
-    entry: page.entry(slot),
-    offset: page.offset(slot),
-    sizeClass: page.sizeClass(slot),
+    entry: page.entry(position),
+    offset: page.offset(position),
+    sizeClass: page.sizeClass(position),
   };
-  const job = suspendedJob(core, page.job(slot));
+  const job = suspendedJob(core, page.job(position));
   countFlow(core.flowTallies, page.queue, target.publicId, sizeOfClass(body.sizeClass));
-  removeMessage(core, page, slot);
+  removeMessage(core, page, position);
   appendMovedMessage(core, target, body, { job, ...arrival });
 }
 
@@ -222,46 +222,47 @@ export function appendMovedMessage(
   arrival: Arrival,
 ): void {
   const page = openPage(core, queue, 1, Math.floor(core.now / 1_000));
-  const slot = appendMessage(core, page, body);
+  const position = appendMessage(core, page, body);
   const { origin } = arrival;
   // The retention period restarts in a FIFO queue and in a managed dead-letter queue, and otherwise continues.
   // A postponed message whose time to live ends can arrive before its period has begun.
   const second = Math.floor(core.now / 1_000);
   const keepsAge =
     queue.fifo === undefined && origin.enqueuedSecond <= second && !isManagedQueue(queue.name);
-  page.setOrigin(slot, keepsAge ? origin : { ...origin, enqueuedSecond: second });
-  setNotification(page, slot, origin.notification);
-  trackEnqueueSecond(core, queue, page.enqueuedSecond(slot));
-  if (queue.fifo !== undefined) joinGroup(core.pool, page, slot, origin.groupKey ?? NO_GROUP_KEY);
-  else if (origin.groupKey !== undefined) joinTenant(core, page, slot, origin.groupKey);
+  page.setOrigin(position, keepsAge ? origin : { ...origin, enqueuedSecond: second });
+  setNotification(page, position, origin.notification);
+  trackEnqueueSecond(core, queue, page.enqueuedSecond(position));
+  if (queue.fifo !== undefined)
+    joinGroup(core.pool, page, position, origin.groupKey ?? NO_GROUP_KEY);
+  else if (origin.groupKey !== undefined) joinTenant(core, page, position, origin.groupKey);
   const count = arrival.origin.countOnArrival;
   if (count > 0) {
     core.pool.ensureLeasePlane(page);
-    page.setLease(slot, { token: 0, leaseMs: 0, firstReceived: arrival.firstReceived, count });
+    page.setLease(position, { token: 0, leaseMs: 0, firstReceived: arrival.firstReceived, count });
   }
-  if (arrival.failure !== "") storeFailure(core, page, slot, arrival.failure);
+  if (arrival.failure !== "") storeFailure(core, page, position, arrival.failure);
   const job = arrivingJob(core, queue, arrival.job);
-  if (job !== undefined) attachJob(core, page, slot, job);
-  resumeJob(core, { page, slot });
+  if (job !== undefined) attachJob(core, page, position, job);
+  resumeJob(core, { page, position });
 }
 
-function groupKeyOf(page: QueuePage, slot: number): Key | undefined {
+function groupKeyOf(page: QueuePage, position: number): Key | undefined {
   const { fifo, fair } = page.queue;
-  const group = page.group(slot);
+  const group = page.group(position);
   const table = fifo?.groups ?? fair?.tenants;
   return group === 0 ? undefined : table?.keyOf(group).slice();
 }
 
-/** Builds the origin metadata that the message in `slot` takes to its next queue. */
-export function originFor(page: QueuePage, slot: number): Origin {
-  const moved = page.originQueue(slot) !== 0;
+/** Builds the origin metadata that the message at `position` takes to its next queue. */
+export function originFor(page: QueuePage, position: number): Origin {
+  const moved = page.originQueue(position) !== 0;
   return {
-    queue: moved ? page.originQueue(slot) : page.queue.id,
-    sequence: moved ? page.originSequence(slot) : page.firstSequence + slot,
+    queue: moved ? page.originQueue(position) : page.queue.id,
+    sequence: moved ? page.originSequence(position) : page.firstSequence + position,
     source: page.queue.publicId,
-    enqueuedSecond: page.enqueuedSecond(slot),
-    countOnArrival: page.receiveCount(slot),
-    groupKey: groupKeyOf(page, slot),
-    notification: notificationOf(page, slot),
+    enqueuedSecond: page.enqueuedSecond(position),
+    countOnArrival: page.receiveCount(position),
+    groupKey: groupKeyOf(page, position),
+    notification: notificationOf(page, position),
   };
 }

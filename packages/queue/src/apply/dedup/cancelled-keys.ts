@@ -20,27 +20,27 @@ import type { Located } from "../../state/message-location.ts";
 import type { QueueState } from "../../state/queue.ts";
 
 /** Marks a message that is being cancelled. A dead letter has run, so its key is not freed. */
-export function recordCancellation(core: Core, { page, slot }: Located): void {
+export function recordCancellation(core: Core, { page, position }: Located): void {
   const { queue } = page;
-  if (!core.rules.cancellationFreesKey || page.sourceQueue(slot) !== 0) return;
+  if (!core.rules.cancellationFreesKey || page.sourceQueue(position) !== 0) return;
   // The archive keeps a key for somewhat longer than its window.
   const hasKeys = queue.keyedAtMs !== undefined && core.now < queue.keyedAtMs + 2 * KEY_WINDOW_MS;
   if (queue.fifo === undefined && !hasKeys) return;
-  const position = page.firstSequence + slot;
+  const stored = page.firstSequence + position;
   const message = {
-    queueId: queueId(page.originQueue(slot) || queue.id),
-    sequence: sequence(page.originSequence(slot) || position),
+    queueId: queueId(page.originQueue(position) || queue.id),
+    sequence: sequence(page.originSequence(position) || stored),
   };
   const record = new ByteWriter(16);
   if (queue.fifo !== undefined) {
-    record.u48(position);
+    record.u48(stored);
     queue.fifo.deduplications.record(fifoMarkOf(message), core.now, record.view());
     return;
   }
   // The mark has the form of a send without messages, so that the archive counts it against its queue's share.
   record.u8(COMMAND.send);
   record.u48(queue.id);
-  record.u48(position);
+  record.u48(stored);
   record.u16(0);
   const id = Uint8Array.of(REQUEST_HASH, ...markHashOf("cancelled", message));
   core.requests.record(id, record.view(), {

@@ -150,9 +150,9 @@ function replayReceive(core: Core, call: Call, reader: ByteReader): void {
     for (let sequence = first; sequence < end; sequence++, token++) {
       const page = queue.find(sequence);
       if (page === undefined) continue;
-      const slot = sequence - page.firstSequence;
-      if (page.state(slot) !== STATE.leased || !hasToken(page, slot, token)) continue;
-      call.leased.add(page, slot);
+      const position = sequence - page.firstSequence;
+      if (page.state(position) !== STATE.leased || !hasToken(page, position, token)) continue;
+      call.leased.add(page, position);
     }
   }
   const grant = { grantFirst, grantCount, leaseMs, replayed: true };

@@ -16,7 +16,7 @@ import type { Core } from "../../state/core.ts";
 import { STEP } from "../../state/core.ts";
 import { countInOutbox } from "../../state/outbox-messages.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
-import { slotOf } from "../../state/pages/page-pool.ts";
+import { positionOf } from "../../state/pages/page-pool.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import { ExpiryRecord } from "../../state/statistics/expiry-record.ts";
 import { countEvent } from "../../state/statistics/job-events.ts";
@@ -60,38 +60,38 @@ function expireDeadlines(core: Core, steps: number): number {
       deadlines.removePage(page);
       continue;
     }
-    const slot = slotOf(deadlines.first);
+    const position = positionOf(deadlines.first);
     // The message's due time and time to live are out of date, so the later transitions must wait as well.
-    if (awaitsDelayChange(page, slot)) return 0;
+    if (awaitsDelayChange(page, position)) return 0;
     left -= 1;
-    expireDeadline(core, page, slot);
+    expireDeadline(core, page, position);
   }
   return left;
 }
 
-function expireDeadline(core: Core, page: QueuePage, slot: number): void {
+function expireDeadline(core: Core, page: QueuePage, position: number): void {
   core.touch(page.queue);
   core.touch(page);
-  const wasLeased = page.state(slot) === STATE.leased;
+  const wasLeased = page.state(position) === STATE.leased;
   core.chain.mix(wasLeased ? STEP.expire : STEP.appear);
   core.chain.number(page.queue.id);
-  core.chain.number(page.firstSequence + slot);
-  if (wasLeased && extendByGrace(core, page, slot)) return;
-  if (isUnclaimed(page, slot)) {
+  core.chain.number(page.firstSequence + position);
+  if (wasLeased && extendByGrace(core, page, position)) return;
+  if (isUnclaimed(page, position)) {
     core.chain.mix(STEP.settle);
-    undoLease(core, page, slot);
+    undoLease(core, page, position);
     return;
   }
-  detach(core, page, slot);
+  detach(core, page, position);
   if (!wasLeased) {
-    putReady(core, page, slot);
+    putReady(core, page, position);
     return;
   }
-  recordAttemptEnd(core, page, slot, true);
+  recordAttemptEnd(core, page, position, true);
   countEvent(page.queue, "leaseExpired");
-  observeFailure(core, page, slot, LEASE_EXPIRED);
-  if (page.queue.jobs === undefined && page.jobs === undefined) requeue(core, page, slot);
-  else retryExpiredLease(core, page, slot);
+  observeFailure(core, page, position, LEASE_EXPIRED);
+  if (page.queue.jobs === undefined && page.jobs === undefined) requeue(core, page, position);
+  else retryExpiredLease(core, page, position);
 }
 
 /**
@@ -146,15 +146,15 @@ function enforceQueueRetention(
   let left = task.steps;
   if (queue.oldestSecond >= task.before) return left;
   let oldest = Number.POSITIVE_INFINITY;
-  for (let position = 0; position < queue.pages.length; ) {
-    const page = must(queue.pages.at(position), "page of a queue");
+  for (let index = 0; index < queue.pages.length; ) {
+    const page = must(queue.pages.at(index), "page of a queue");
     if (page.oldestSecond < task.before && countInOutbox(core, page) < page.live) {
       left = enforcePageRetention(core, page, { before: task.before, steps: left });
       if (left < 0) return -1;
     }
     if (page.live > 0) oldest = Math.min(oldest, page.oldestSecond);
     // If the page was freed with its last message, the next page is now at this position.
-    if (queue.pages.at(position) === page) position += 1;
+    if (queue.pages.at(index) === page) index += 1;
   }
   queue.oldestSecond = oldest;
   return left;
@@ -167,10 +167,10 @@ function enforcePageRetention(
 ): number {
   let left = task.steps;
   let oldest = Number.POSITIVE_INFINITY;
-  for (let slot = 0; slot < page.used; slot++) {
-    const state = page.state(slot);
+  for (let position = 0; position < page.used; position++) {
+    const state = page.state(position);
     if (state === STATE.dead) continue;
-    const second = page.enqueuedSecond(slot);
+    const second = page.enqueuedSecond(position);
     if (second >= task.before || state === STATE.outbox) {
       oldest = Math.min(oldest, second);
       continue;
@@ -181,12 +181,12 @@ function enforcePageRetention(
     core.touch(page);
     core.expired += 1;
     page.queue.expiries ??= new ExpiryRecord();
-    recordExpiry(core, page, slot, page.queue.expiries);
+    recordExpiry(core, page, position, page.queue.expiries);
     core.chain.mix(STEP.retire);
     core.chain.number(page.queue.id);
-    core.chain.number(page.firstSequence + slot);
-    detach(core, page, slot);
-    deleteMessage(core, page, slot);
+    core.chain.number(page.firstSequence + position);
+    detach(core, page, position);
+    deleteMessage(core, page, position);
     if (page.live === 0) break;
   }
   page.oldestSecond = oldest;
@@ -209,12 +209,13 @@ export function sweepPurgedPages(core: Core, pages: number): boolean {
 }
 
 function sweepPage(core: Core, page: QueuePage): void {
-  for (let slot = 0; slot < page.used; slot++) {
-    if (page.state(slot) !== STATE.dead) core.releasedBodies.add(page.entry(slot), 1);
+  for (let position = 0; position < page.used; position++) {
+    if (page.state(position) !== STATE.dead) core.releasedBodies.add(page.entry(position), 1);
   }
   for (const table of [page.queue.countsInTable, page.queue.failures]) {
     if (table.size === 0) continue;
-    for (let slot = 0; slot < page.used; slot++) table.delete(page.firstSequence + slot);
+    for (let position = 0; position < page.used; position++)
+      table.delete(page.firstSequence + position);
   }
   core.deadlines.removePage(page);
   core.pool.free(page);

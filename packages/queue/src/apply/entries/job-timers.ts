@@ -37,18 +37,21 @@ function expireMessages(core: Core, queue: QueueState, jobs: QueueJobs, steps: n
   let left = steps;
   while (left > 0 && expiries.dueAt <= core.now) {
     const timer = must(expiries.first, "a timer that is due");
-    const { page, slot } = must(locate(queue, timer.key + timer.first), "the message of a timer");
-    if (page.state(slot) === STATE.leased) stopLeasedTimers(core, page, slot);
-    page.jobs?.stopTimer(slot);
+    const { page, position } = must(
+      locate(queue, timer.key + timer.first),
+      "the message of a timer",
+    );
+    if (page.state(position) === STATE.leased) stopLeasedTimers(core, page, position);
+    page.jobs?.stopTimer(position);
     updateExpiryTimer(jobs, page);
     // A running handler may finish, and the message expires if it does not. A replica that has loaded a checkpoint
     // since has this timer again, so it must not use up a step.
-    if (page.state(slot) === STATE.leased) continue;
+    if (page.state(position) === STATE.leased) continue;
     left -= 1;
     core.touch(queue);
     core.touch(page);
-    detach(core, page, slot);
-    expireMessage(core, page, slot);
+    detach(core, page, position);
+    expireMessage(core, page, position);
   }
   return left;
 }
@@ -59,10 +62,10 @@ function expireMessages(core: Core, queue: QueueState, jobs: QueueJobs, steps: n
  */
 function stopLeasedTimers(core: Core, page: QueuePage, first: number): void {
   const timers = must(page.jobs?.expiries, "the timers of a page");
-  for (let slot = 0; slot < page.used; slot++) {
-    const time = timers.get(slot);
-    if (time > 0 && time <= core.now && slot !== first && page.state(slot) === STATE.leased)
-      page.jobs?.stopTimer(slot);
+  for (let position = 0; position < page.used; position++) {
+    const time = timers.get(position);
+    if (time > 0 && time <= core.now && position !== first && page.state(position) === STATE.leased)
+      page.jobs?.stopTimer(position);
   }
 }
 

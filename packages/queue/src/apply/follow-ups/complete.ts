@@ -52,10 +52,10 @@ export function applyComplete(core: Core, call: Call): void {
     return;
   }
   const found = locate(queue, completion.sequence);
-  const checked = found && checkLease(found.page, found.slot, completion.token);
+  const checked = found && checkLease(found.page, found.position, completion.token);
   // A cancelled message is deleted without its result and follow-up messages.
   const isDropped =
-    found !== undefined && checked === SETTLED.ok && isCancelled(found.page, found.slot);
+    found !== undefined && checked === SETTLED.ok && isCancelled(found.page, found.position);
   if (isDropped) {
     core.touch(queue);
     settle(core, queue, { kind: "tombstone", ms: 0, failure: "", ...completion });
@@ -64,9 +64,9 @@ export function applyComplete(core: Core, call: Call): void {
     finishJob(core, call, "gone");
     return;
   }
-  const { page, slot } = found;
+  const { page, position } = found;
   // As with a tombstone, a FIFO queue does not accept the acknowledgement of an expired lease.
-  if (checked !== SETTLED.ok || (queue.fifo !== undefined && hasLeaseEnded(core, page, slot))) {
+  if (checked !== SETTLED.ok || (queue.fifo !== undefined && hasLeaseEnded(core, page, position))) {
     finishJob(core, call, "stale");
     return;
   }
@@ -78,10 +78,10 @@ export function applyComplete(core: Core, call: Call): void {
   const shipped = messages.map((message) =>
     message.local === undefined ? addToOutbox(core, found, message) : undefined,
   );
-  detach(core, page, slot);
-  core.leaseObserver?.onFinished(found.page.queue.id, found.page.token(found.slot), 1);
+  detach(core, page, position);
+  core.leaseObserver?.onFinished(found.page.queue.id, found.page.token(found.position), 1);
   storeResult(core, found, "done", completion);
-  deleteMessage(core, page, slot);
+  deleteMessage(core, page, position);
   const stored = messages.flatMap((message, i) => shipped[i] ?? storeLocally(core, queue, message));
   finishJob(core, call, "completed", stored);
 }
@@ -147,17 +147,17 @@ function rejectIfUnstorable(
 
 function addToOutbox(core: Core, acknowledged: Located, message: FollowUp): StoredMessage {
   const { queue } = acknowledged.page;
-  const { page, slot } = append(core, queue, message, 1);
+  const { page, position } = append(core, queue, message, 1);
   if (queue.fifo !== undefined) {
-    page.setGroup(slot, acknowledged.page.group(acknowledged.slot));
-    linkLast(core.pool, queue.fifo, page, slot);
+    page.setGroup(position, acknowledged.page.group(acknowledged.position));
+    linkLast(core.pool, queue.fifo, page, position);
   }
-  putOutbox(core, { page, slot }, message.target, "follow-up");
+  putOutbox(core, { page, position }, message.target, "follow-up");
   const followUp = { isFifo: message.isFifo, options: copyOptions(message.options) };
-  attachJob(core, page, slot, { ...PLAIN_JOB, followUp });
+  attachJob(core, page, position, { ...PLAIN_JOB, followUp });
   jobsOf(core, queue).followUps += 1;
-  recordFollowUp(queue, "forwarded", queue.id, page.firstSequence + slot);
-  return { queueId: queue.id, sequence: sequence(page.firstSequence + slot) };
+  recordFollowUp(queue, "forwarded", queue.id, page.firstSequence + position);
+  return { queueId: queue.id, sequence: sequence(page.firstSequence + position) };
 }
 
 function storeLocally(core: Core, source: QueueState, message: Routed): StoredMessage[] {

@@ -19,7 +19,9 @@ import { type Call, finish } from "../call.ts";
 
 /** The size limit of the history of one queue or partition. */
 export const HISTORY_BYTES_MAX: number = 16 * 1024 * 1024;
-/** The size limit of all histories in a Raft group, without the rule `hasNodeBudget`. The largest loses records first. */
+/**
+ * The size limit of all histories in a Raft group, without the rule `hasNodeBudget`. The largest loses records first.
+ */
 const GROUP_BYTES_MAX = 2 * HISTORY_BYTES_MAX;
 /** The number of expired chunks that one entry removes. */
 const EXPIRED_CHUNKS_MAX = 64;
@@ -47,16 +49,18 @@ export function recordReceiver(
 ): void {
   if (queue.history === undefined) return;
   const receiver = { worker, wallMs: core.wall };
-  leased.forEachMessage((page, slot) => {
-    receiversOf(page)[page.row(slot)] = receiver;
+  leased.forEachMessage((page, position) => {
+    receiversOf(page)[page.row(position)] = receiver;
   });
 }
 
-/** Records a message that is about to leave its queue, if the queue keeps history. Its slot must still be intact. */
+/**
+ * Records a message that is about to leave its queue, if the queue keeps history. Its position must still be intact.
+ */
 export function recordFinished(
   core: Core,
   page: QueuePage,
-  slot: number,
+  position: number,
   outcome: FinishOutcome,
 ): void {
   const { queue } = page;
@@ -67,38 +71,42 @@ export function recordFinished(
   const byClock = Math.min(core.wall, POSITION_MS_MAX) * POSITIONS_PER_MS;
   history.lastPosition = Math.max(history.lastPosition + 1, byClock);
   const writer = chunk.records;
-  const start = beginItem(writer, core, page, slot);
+  const start = beginItem(writer, core, page, position);
   // A lease that was undone has no token, and its worker never ran the message.
-  const hasAttempt = outcome !== "moved" && page.receivesHere(slot) > 0 && page.token(slot) > 0;
+  const hasAttempt =
+    outcome !== "moved" && page.receivesHere(position) > 0 && page.token(position) > 0;
   writer.u53(history.lastPosition);
-  writer.varint(page.originQueue(slot) === 0 ? 0 : page.firstSequence + slot);
+  writer.varint(page.originQueue(position) === 0 ? 0 : page.firstSequence + position);
   writer.u8(FINISH_OUTCOMES.indexOf(outcome));
-  writer.u48(page.receiveCount(slot) > 0 ? page.firstReceived(slot) : 0);
-  writer.varint(hasAttempt ? (runMsOf(core, page, slot, outcome) ?? -1) + 1 : 0);
-  writer.varint(chunk.indexOf(hasAttempt ? (page.receivers?.[page.row(slot)]?.worker ?? "") : ""));
-  writer.text(page.failure(slot));
-  writeJob(writer, page.job(slot));
-  const envelope = envelopeOriginOf(page, slot);
+  writer.u48(page.receiveCount(position) > 0 ? page.firstReceived(position) : 0);
+  writer.varint(hasAttempt ? (runMsOf(core, page, position, outcome) ?? -1) + 1 : 0);
+  writer.varint(
+    chunk.indexOf(hasAttempt ? (page.receivers?.[page.row(position)]?.worker ?? "") : ""),
+  );
+  writer.text(page.failure(position));
+  writeJob(writer, page.job(position));
+  const envelope = envelopeOriginOf(page, position);
   if (envelope !== undefined) {
     writer.u48(envelope.subscription);
     writer.u48(envelope.sequence);
   }
   writer.setU16(start, writer.length - start - 2);
-  if (chunk.entries.push(page.entry(slot)) === 1) core.histories.pending.set(chunk.number, chunk);
-  chunk.places.push(page.offset(slot) * 256 + page.sizeClass(slot));
-  core.histories.pins.pin(page.entry(slot));
+  if (chunk.entries.push(page.entry(position)) === 1)
+    core.histories.pending.set(chunk.number, chunk);
+  chunk.places.push(page.offset(position) * 256 + page.sizeClass(position));
+  core.histories.pins.pin(page.entry(position));
   core.chain.mix(writer.length);
   history.charge(chunk);
   enforceLimits(core, queue);
 }
 
 /** Stores the stack trace of a message's current attempt, if the queue keeps history. */
-export function recordTrace(core: Core, page: QueuePage, slot: number, stack: string): void {
+export function recordTrace(core: Core, page: QueuePage, position: number, stack: string): void {
   const { history } = page.queue;
   if (history === undefined) return;
   const chunk = history.openChunk();
   const writer = chunk.traces;
-  const start = beginItem(writer, core, page, slot);
+  const start = beginItem(writer, core, page, position);
   writer.varint(chunk.indexOf(stack));
   writer.setU16(start, writer.length - start - 2);
   history.charge(chunk);
@@ -139,15 +147,15 @@ export function expireHistories(core: Core): void {
     must(core.queues.get(timers.first?.key ?? 0)?.history, "the history of a timer").drop(1);
 }
 
-function beginItem(writer: ByteWriter, core: Core, page: QueuePage, slot: number): number {
+function beginItem(writer: ByteWriter, core: Core, page: QueuePage, position: number): number {
   const start = writer.length;
-  const origin = page.originQueue(slot);
+  const origin = page.originQueue(position);
   writer.u16(0);
   writer.u48(origin || page.queue.id);
-  writer.u48(origin === 0 ? page.firstSequence + slot : page.originSequence(slot));
+  writer.u48(origin === 0 ? page.firstSequence + position : page.originSequence(position));
   writer.u48(core.now);
   writer.u48(core.wall);
-  writer.varint(page.receiveCount(slot));
+  writer.varint(page.receiveCount(position));
   return start;
 }
 
@@ -155,16 +163,16 @@ function beginItem(writer: ByteWriter, core: Core, page: QueuePage, slot: number
 function runMsOf(
   core: Core,
   page: QueuePage,
-  slot: number,
+  position: number,
   outcome: FinishOutcome,
 ): number | undefined {
-  if (page.state(slot) === STATE.leased) {
-    const deadline = page.visibleAt(slot);
+  if (page.state(position) === STATE.leased) {
+    const deadline = page.visibleAt(position);
     const endedAt = outcome === "done" ? core.now : Math.min(core.now, deadline);
-    return Math.max(0, endedAt - (deadline - page.leaseMs(slot)));
+    return Math.max(0, endedAt - (deadline - page.leaseMs(position)));
   }
-  const startedMs = page.receivers?.[page.row(slot)]?.wallMs;
-  const failedMs = page.job(slot)?.attempts.at(-1)?.failedAtMs ?? -1;
+  const startedMs = page.receivers?.[page.row(position)]?.wallMs;
+  const failedMs = page.job(position)?.attempts.at(-1)?.failedAtMs ?? -1;
   const endedMs = outcome === "done" ? core.wall : failedMs;
   return startedMs === undefined || endedMs < startedMs ? undefined : endedMs - startedMs;
 }

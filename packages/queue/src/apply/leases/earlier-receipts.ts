@@ -33,11 +33,12 @@ function endMessage(core: Core, queue: QueueState, sequence: number, token: numb
   if (result !== SETTLED.stale || queue.fifo !== undefined) return result;
   const message = locate(queue, sequence);
   if (message === undefined || !isEarlierToken(message, token)) return result;
-  const { page, slot } = message;
-  if (isCancelled(page, slot)) return SETTLED.gone;
-  const hasSlot = (page.job(slot)?.slot ?? "") !== "";
+  const { page, position } = message;
+  if (isCancelled(page, position)) return SETTLED.gone;
+  const hasSlot = (page.job(position)?.slot ?? "") !== "";
   const restrictsOthers = hasSlot || hasLimits(queue.attributes.jobs);
-  if (!restrictsOthers || hasLeaseEnded(core, page, slot)) return acknowledge(core, page, slot);
+  if (!restrictsOthers || hasLeaseEnded(core, page, position))
+    return acknowledge(core, page, position);
   markLease(core, message, "done");
   return SETTLED.ok;
 }
@@ -46,10 +47,10 @@ function endMessage(core: Core, queue: QueueState, sequence: number, token: numb
  * Whether `token` can be that of an earlier delivery. Only the latest token is stored, so the message must have a
  * counted delivery besides that one, and `token` must lie in the range in which such a delivery was made.
  */
-function isEarlierToken({ page, slot }: Located, token: number): boolean {
-  const receives = page.receivesHere(slot);
-  if (receives === 0 || token < (page.job(slot)?.tokenMin ?? 1)) return false;
-  const latest = page.token(slot);
+function isEarlierToken({ page, position }: Located, token: number): boolean {
+  const receives = page.receivesHere(position);
+  if (receives === 0 || token < (page.job(position)?.tokenMin ?? 1)) return false;
+  const latest = page.token(position);
   // A message has no token after its latest delivery was undone or postponed.
   return latest === 0 ? token < page.queue.nextToken : receives > 1 && token < latest;
 }

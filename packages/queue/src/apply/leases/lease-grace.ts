@@ -28,23 +28,23 @@ export function startGrace(core: Core): void {
 }
 
 /** Returns the cluster time until which the last grace protects a leased message, or 0. */
-export function graceEndOf(core: Core, page: QueuePage, slot: number): number {
-  const marks = marksOf(page, slot);
+export function graceEndOf(core: Core, page: QueuePage, position: number): number {
+  const marks = marksOf(page, position);
   if ((marks & MARK_WORKER) === 0 || (marks & GRACES_MASK) === GRACES_MASK) return 0;
-  const grantedAt = page.visibleAt(slot) - page.leaseMs(slot);
+  const grantedAt = page.visibleAt(position) - page.leaseMs(position);
   if (grantedAt >= core.graceStartMs) return 0;
   return Math.min(core.graceStartMs + LEASE_GRACE_MS, grantedAt + LEASE_TOTAL_MS_MAX);
 }
 
 /** Moves the deadline of a lease that is due to the end of its grace. Returns false if the lease must expire. */
-export function extendByGrace(core: Core, page: QueuePage, slot: number): boolean {
-  const end = graceEndOf(core, page, slot);
+export function extendByGrace(core: Core, page: QueuePage, position: number): boolean {
+  const end = graceEndOf(core, page, position);
   if (end <= core.now) return false;
-  core.deadlines.remove(page, slot);
-  page.setLeaseMs(slot, page.leaseMs(slot) + end - page.visibleAt(slot));
-  page.setVisibleAt(slot, end);
-  core.deadlines.insert(page, slot);
-  setMarks(page, slot, marksOf(page, slot) + ONE_GRACE);
+  core.deadlines.remove(page, position);
+  page.setLeaseMs(position, page.leaseMs(position) + end - page.visibleAt(position));
+  page.setVisibleAt(position, end);
+  core.deadlines.insert(page, position);
+  setMarks(page, position, marksOf(page, position) + ONE_GRACE);
   core.chain.mix(STEP.grace);
   core.chain.number(end);
   return true;

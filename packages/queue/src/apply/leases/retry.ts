@@ -31,37 +31,42 @@ export function backoffMs(policy: RetryPolicy, attempt: number, seed: number): n
 }
 
 /** Returns the delay that the queue's retry policy gives a message now, or undefined if the queue has no policy. */
-export function policyDelayMs(page: QueuePage, slot: number): number | undefined {
+export function policyDelayMs(page: QueuePage, position: number): number | undefined {
   const policy = page.queue.attributes.jobs?.retry;
-  return policy && backoffMs(policy, page.receivesHere(slot), page.firstSequence + slot);
+  return policy && backoffMs(policy, page.receivesHere(position), page.firstSequence + position);
 }
 
 /** Handles a detached message whose lease has expired, in a queue that uses job control. */
-export function retryExpiredLease(core: Core, page: QueuePage, slot: number): void {
-  const delayMs = policyDelayMs(page, slot);
-  if (delayMs !== undefined || page.job(slot) !== undefined || page.queue.history !== undefined)
-    recordFailedAttempt(core, { page, slot }, LEASE_EXPIRED);
-  const isDelayed = retryAfter(core, page, slot, delayMs ?? 0);
-  if (isDelayed && core.rules.renewsDuringBackoff) page.setFlag(slot, FLAG_BACKOFF);
+export function retryExpiredLease(core: Core, page: QueuePage, position: number): void {
+  const delayMs = policyDelayMs(page, position);
+  if (delayMs !== undefined || page.job(position) !== undefined || page.queue.history !== undefined)
+    recordFailedAttempt(core, { page, position }, LEASE_EXPIRED);
+  const isDelayed = retryAfter(core, page, position, delayMs ?? 0);
+  if (isDelayed && core.rules.renewsDuringBackoff) page.setFlag(position, FLAG_BACKOFF);
 }
 
 /** Makes a detached message available after a delay, if it has a further attempt. Returns whether it is delayed. */
-export function retryAfter(core: Core, page: QueuePage, slot: number, delayMs: number): boolean {
-  if (delayMs === 0 || isExhausted(core, page, slot)) {
-    requeue(core, page, slot);
+export function retryAfter(
+  core: Core,
+  page: QueuePage,
+  position: number,
+  delayMs: number,
+): boolean {
+  if (delayMs === 0 || isExhausted(core, page, position)) {
+    requeue(core, page, position);
     return false;
   }
-  if (dropIfObsolete(core, page, slot)) return false;
+  if (dropIfObsolete(core, page, position)) return false;
   core.chain.number(delayMs);
   // Retention would delete the message before its next attempt.
   if (
-    outlivesRetention(core, page, slot, core.now + delayMs) &&
+    outlivesRetention(core, page, position, core.now + delayMs) &&
     hasDeadLetterQueue(core, page.queue)
   ) {
-    moveToDeadLetterQueue(core, page, slot);
+    moveToDeadLetterQueue(core, page, position);
     return false;
   }
-  putDelayed(core, page, slot, core.now + delayMs);
+  putDelayed(core, page, position, core.now + delayMs);
   return true;
 }
 
@@ -69,10 +74,11 @@ export function retryAfter(core: Core, page: QueuePage, slot: number, delayMs: n
 export function outlivesRetention(
   core: Core,
   page: QueuePage,
-  slot: number,
+  position: number,
   time: number,
 ): boolean {
   return (
-    time >= core.retentionClock.add(page.enqueuedSecond(slot), page.queue.retentionSeconds) * 1_000
+    time >=
+    core.retentionClock.add(page.enqueuedSecond(position), page.queue.retentionSeconds) * 1_000
   );
 }

@@ -40,10 +40,10 @@ export function applyExtendJobs(core: Core, call: Call): void {
         : settle(core, queue, { kind: "extend", failure: "", ...lease });
     const found = progress === "" ? undefined : locate(queue, lease.sequence);
     if (result !== SETTLED.ok || found === undefined) return result;
-    const { page, slot } = found;
+    const { page, position } = found;
     // An extension of 0 ms ends the lease.
-    if (page.state(slot) === STATE.leased && !dropsDetail(core, queue, "progress"))
-      page.setJob(slot, { ...(page.job(slot) ?? PLAIN_JOB), progress });
+    if (page.state(position) === STATE.leased && !dropsDetail(core, queue, "progress"))
+      page.setJob(position, { ...(page.job(position) ?? PLAIN_JOB), progress });
     return result;
   });
 }
@@ -52,14 +52,14 @@ export function applyExtendJobs(core: Core, call: Call): void {
 function keepDeadline(core: Core, queue: QueueState, lease: JobExtension): number {
   const found = locate(queue, lease.sequence);
   if (found === undefined) return SETTLED.gone;
-  const { page, slot } = found;
-  const checked = checkLease(page, slot, lease.token);
+  const { page, position } = found;
+  const checked = checkLease(page, position, lease.token);
   if (checked !== SETTLED.ok) return checked;
-  if (hasLeaseEnded(core, page, slot)) return SETTLED.notInFlight;
+  if (hasLeaseEnded(core, page, position)) return SETTLED.notInFlight;
   // The caller may store a progress report.
   core.touch(page);
-  if (lease.isFlagged === true) claimLease(core, page, slot);
-  return isCancelled(page, slot) ? SETTLED.cancelled : SETTLED.ok;
+  if (lease.isFlagged === true) claimLease(core, page, position);
+  return isCancelled(page, position) ? SETTLED.cancelled : SETTLED.ok;
 }
 
 /** Applies `releaseJobs`. */
@@ -74,10 +74,10 @@ export function applyStoreTraces(core: Core, call: Call): void {
   settleEach(core, call, readStoreTraces(call.reader()), (queue, { sequence, token, stack }) => {
     const found = locate(queue, sequence);
     if (found === undefined) return SETTLED.gone;
-    const checked = checkLease(found.page, found.slot, token);
+    const checked = checkLease(found.page, found.position, token);
     if (checked !== SETTLED.ok) return checked;
-    if (hasLeaseEnded(core, found.page, found.slot)) return SETTLED.notInFlight;
-    recordTrace(core, found.page, found.slot, stack);
+    if (hasLeaseEnded(core, found.page, found.position)) return SETTLED.notInFlight;
+    recordTrace(core, found.page, found.position, stack);
     return SETTLED.ok;
   });
 }
@@ -104,58 +104,58 @@ export function settleEach<Lease extends { readonly sequence: number }>(
 function release(core: Core, queue: QueueState, lease: JobRelease): number {
   const found = locate(queue, lease.sequence);
   if (found === undefined) return SETTLED.gone;
-  const { page, slot } = found;
-  const checked = checkLease(page, slot, lease.token);
+  const { page, position } = found;
+  const checked = checkLease(page, position, lease.token);
   if (checked !== SETTLED.ok) return checked;
-  if (hasLeaseEnded(core, page, slot)) return SETTLED.notInFlight;
+  if (hasLeaseEnded(core, page, position)) return SETTLED.notInFlight;
   const { ms, failure, usesRetryPolicy, holdGroupMs } = lease;
   core.touch(page);
   if (lease.isPostponed === true) return postpone(core, found, lease);
-  recordAttemptEnd(core, page, slot, lease.isFlagged === true && ms !== DEAD_LETTER_NOW);
-  storeFailure(core, page, slot, failure);
+  recordAttemptEnd(core, page, position, lease.isFlagged === true && ms !== DEAD_LETTER_NOW);
+  storeFailure(core, page, position, failure);
   if (failure !== "" || usesRetryPolicy || ms === DEAD_LETTER_NOW) {
     countEvent(queue, "failed");
-    observeFailure(core, page, slot, failure);
+    observeFailure(core, page, position, failure);
     recordFailedAttempt(core, found, failure);
   }
   holdGroupOf(core, found, holdGroupMs);
-  detach(core, page, slot);
+  detach(core, page, position);
   if (ms === DEAD_LETTER_NOW && hasDeadLetterQueue(core, queue)) {
-    moveToDeadLetterQueue(core, page, slot);
+    moveToDeadLetterQueue(core, page, position);
     return SETTLED.ok;
   }
-  const byPolicy = usesRetryPolicy ? policyDelayMs(page, slot) : undefined;
-  retryAfter(core, page, slot, byPolicy ?? (ms === DEAD_LETTER_NOW ? 0 : ms));
+  const byPolicy = usesRetryPolicy ? policyDelayMs(page, position) : undefined;
+  retryAfter(core, page, position, byPolicy ?? (ms === DEAD_LETTER_NOW ? 0 : ms));
   return SETTLED.ok;
 }
 
 /** Ends a lease without counting its delivery. The message keeps the failure reason of its last counted attempt. */
 function postpone(core: Core, message: Located, { ms, holdGroupMs, batchCap }: JobRelease): number {
-  const { page, slot } = message;
+  const { page, position } = message;
   raiseLevelFor(core, "canPostpone");
   holdGroupOf(core, message, holdGroupMs);
-  detach(core, page, slot);
-  uncountReceive(page, slot);
+  detach(core, page, position);
+  uncountReceive(page, position);
   restartRetention(core, message, core.now + ms);
   if (batchCap !== undefined) storeBatchCap(core, message, batchCap);
   else if (core.rules.countsPostponements) countPostponement(message);
-  const isDelayed = retryAfter(core, page, slot, ms);
+  const isDelayed = retryAfter(core, page, position, ms);
   // The receive count may be 0 again, so a change of the queue's delay would take this for the initial delay.
-  if (isDelayed && page.queue.fifo !== undefined) page.setFlag(slot, FLAG_BACKOFF);
+  if (isDelayed && page.queue.fifo !== undefined) page.setFlag(position, FLAG_BACKOFF);
   return SETTLED.ok;
 }
 
 /** A queue that is short of memory only replaces caps. Each worker also remembers the caps that it has set. */
-function storeBatchCap(core: Core, { page, slot }: Located, batchCap: number): void {
-  const job = page.job(slot) ?? PLAIN_JOB;
+function storeBatchCap(core: Core, { page, position }: Located, batchCap: number): void {
+  const job = page.job(position) ?? PLAIN_JOB;
   if (job.batchCap === undefined && dropsDetail(core, page.queue, "attempt")) return;
   // A receive reads job records only in a queue that has job state.
   jobsOf(core, page.queue);
-  page.setJob(slot, { ...job, batchCap });
+  page.setJob(position, { ...job, batchCap });
   core.chain.mix(batchCap);
 }
 
-function holdGroupOf(core: Core, { page, slot }: Located, ms: number): void {
-  const group = page.group(slot);
+function holdGroupOf(core: Core, { page, position }: Located, ms: number): void {
+  const group = page.group(position);
   if (ms > 0 && group > 0) holdGroup(core, page.queue, group, core.now + ms);
 }

@@ -92,170 +92,173 @@ interface Lease extends LeaseFlag {
 }
 
 /** Returns `SETTLED.ok` if the message is still in its queue and `token` is its current fencing token. */
-export function checkLease(page: QueuePage, slot: number, token: number): number {
-  const state = page.state(slot);
+export function checkLease(page: QueuePage, position: number, token: number): number {
+  const state = page.state(position);
   if (state === STATE.dead || state === STATE.outbox) return SETTLED.gone;
-  return hasToken(page, slot, token) ? SETTLED.ok : SETTLED.stale;
+  return hasToken(page, position, token) ? SETTLED.ok : SETTLED.stale;
 }
 
 /** Acts on one lease, and returns its `SETTLED` result. */
 export function settle(core: Core, queue: QueueState, lease: Lease): number {
   const page = queue.find(lease.sequence);
   if (page === undefined) return SETTLED.gone;
-  const slot = lease.sequence - page.firstSequence;
-  const checked = checkLease(page, slot, lease.token);
+  const position = lease.sequence - page.firstSequence;
+  const checked = checkLease(page, position, lease.token);
   if (checked !== SETTLED.ok) return checked;
   const isFlagged = lease.isFlagged === true;
   switch (lease.kind) {
     case "tombstone":
       // An expired lease can still be acknowledged until the message is leased again. FIFO queues do not allow this,
       // because the expiry has already unlocked the message group.
-      if (queue.fifo !== undefined && hasLeaseEnded(core, page, slot)) return SETTLED.notInFlight;
-      return acknowledge(core, page, slot);
+      if (queue.fifo !== undefined && hasLeaseEnded(core, page, position))
+        return SETTLED.notInFlight;
+      return acknowledge(core, page, position);
     case "undelivered":
-      if ((page.flags(slot) & FLAG_REISSUED) !== 0) return SETTLED.stale;
-      return undoLease(core, page, slot);
+      if ((page.flags(position) & FLAG_REISSUED) !== 0) return SETTLED.stale;
+      return undoLease(core, page, position);
     case "extend": {
       const revives = lease.ms >= EXTEND_REVIVES;
       const ms = revives ? lease.ms - EXTEND_REVIVES : lease.ms;
-      if (!hasLeaseEnded(core, page, slot))
-        return extend(core, page, { slot, ms, claims: isFlagged });
-      if (isFlagged || !revives || !isRevivable(page, slot)) return SETTLED.notInFlight;
+      if (!hasLeaseEnded(core, page, position))
+        return extend(core, page, { position, ms, claims: isFlagged });
+      if (isFlagged || !revives || !isRevivable(page, position)) return SETTLED.notInFlight;
       // An extension of 0 has nothing to do if the message is already visible.
-      return ms === 0 && !isBackingOff(page, slot) ? SETTLED.ok : extend(core, page, { slot, ms });
+      return ms === 0 && !isBackingOff(page, position)
+        ? SETTLED.ok
+        : extend(core, page, { position, ms });
     }
     case "release":
-      if (hasLeaseEnded(core, page, slot)) return SETTLED.notInFlight;
-      if (page.failure(slot) !== "") setFailure(core, page, slot, "");
-      return release(core, page, { slot, ms: lease.ms, isCrash: isFlagged });
+      if (hasLeaseEnded(core, page, position)) return SETTLED.notInFlight;
+      if (page.failure(position) !== "") setFailure(core, page, position, "");
+      return release(core, page, { position, ms: lease.ms, isCrash: isFlagged });
     case "fail":
-      if (hasLeaseEnded(core, page, slot)) return SETTLED.notInFlight;
-      setFailure(core, page, slot, lease.failure);
+      if (hasLeaseEnded(core, page, position)) return SETTLED.notInFlight;
+      setFailure(core, page, position, lease.failure);
       countEvent(queue, "failed");
-      observeFailure(core, page, slot, lease.failure);
-      if (core.rules.hasJobRecords) recordFailedAttempt(core, { page, slot }, lease.failure);
-      if (lease.ms === DEAD_LETTER_NOW) return deadLetterNow(core, page, slot);
-      return release(core, page, { slot, ms: lease.ms, isCrash: isFlagged });
+      observeFailure(core, page, position, lease.failure);
+      if (core.rules.hasJobRecords) recordFailedAttempt(core, { page, position }, lease.failure);
+      if (lease.ms === DEAD_LETTER_NOW) return deadLetterNow(core, page, position);
+      return release(core, page, { position, ms: lease.ms, isCrash: isFlagged });
   }
 }
 
 /** Deletes an acknowledged message. The result is `SETTLED.gone` if this is not its first acknowledgement. */
-export function acknowledge(core: Core, page: QueuePage, slot: number): number {
+export function acknowledge(core: Core, page: QueuePage, position: number): number {
   const { queue } = page;
-  const result = isAcknowledged(page, slot) ? SETTLED.gone : SETTLED.ok;
+  const result = isAcknowledged(page, position) ? SETTLED.gone : SETTLED.ok;
   core.touch(page);
-  detach(core, page, slot);
-  if (dropIfCancelled(core, page, slot)) return result;
-  core.leaseObserver?.onFinished(queue.id, page.token(slot), 1);
-  if (page.jobs !== undefined) storeResult(core, { page, slot }, "done");
-  else if (queue.history !== undefined) recordFinished(core, page, slot, "done");
-  deleteMessage(core, page, slot);
+  detach(core, page, position);
+  if (dropIfCancelled(core, page, position)) return result;
+  core.leaseObserver?.onFinished(queue.id, page.token(position), 1);
+  if (page.jobs !== undefined) storeResult(core, { page, position }, "done");
+  else if (queue.history !== undefined) recordFinished(core, page, position, "done");
+  deleteMessage(core, page, position);
   return result;
 }
 
 /** Whether the message is no longer leased, or its lease has expired. */
-export function hasLeaseEnded(core: Core, page: QueuePage, slot: number): boolean {
-  if (page.state(slot) !== STATE.leased) return true;
+export function hasLeaseEnded(core: Core, page: QueuePage, position: number): boolean {
+  if (page.state(position) !== STATE.leased) return true;
   // Housekeeping may need several entries to move the deadlines that a grace protects.
-  return page.visibleAt(slot) <= core.now && graceEndOf(core, page, slot) <= core.now;
+  return page.visibleAt(position) <= core.now && graceEndOf(core, page, position) <= core.now;
 }
 
 /**
  * Whether an expired lease may still be extended. In a FIFO queue it may not, because the expiry has already unlocked
  * the message group. Nor may it in a queue with limits, where another lease may have taken its place.
  */
-export function isRevivable(page: QueuePage, slot: number): boolean {
+export function isRevivable(page: QueuePage, position: number): boolean {
   if (hasLimits(page.queue.attributes.jobs)) return false;
   return (
     page.queue.fifo === undefined &&
-    (page.state(slot) !== STATE.delayed || isBackingOff(page, slot))
+    (page.state(position) !== STATE.delayed || isBackingOff(page, position))
   );
 }
 
-function isBackingOff(page: QueuePage, slot: number): boolean {
-  return (page.flags(slot) & FLAG_BACKOFF) !== 0;
+function isBackingOff(page: QueuePage, position: number): boolean {
+  return (page.flags(position) & FLAG_BACKOFF) !== 0;
 }
 
 /** A backoff has overwritten the deadline of the lease. If the policy has changed since, the result is an estimate. */
-function deadlineOf(core: Core, page: QueuePage, slot: number): number {
-  if (!isBackingOff(page, slot)) return page.visibleAt(slot);
-  return Math.min(core.now, page.visibleAt(slot) - (policyDelayMs(page, slot) ?? 0));
+function deadlineOf(core: Core, page: QueuePage, position: number): number {
+  if (!isBackingOff(page, position)) return page.visibleAt(position);
+  return Math.min(core.now, page.visibleAt(position) - (policyDelayMs(page, position) ?? 0));
 }
 
 function extend(
   core: Core,
   page: QueuePage,
-  change: { slot: number; ms: number; claims?: boolean },
+  change: { position: number; ms: number; claims?: boolean },
 ): number {
-  const { slot, ms } = change;
+  const { position, ms } = change;
   if (ms === 0) return release(core, page, change);
   // A delay that was ended early has left its due time in place of the deadline, so this may be in the future.
-  const estimate = deadlineOf(core, page, slot) - page.leaseMs(slot);
+  const estimate = deadlineOf(core, page, position) - page.leaseMs(position);
   const grantedAt = core.rules.boundsLeaseStart ? Math.min(estimate, core.now) : estimate;
   const leaseMs = core.now + ms - grantedAt;
   if (leaseMs > LEASE_TOTAL_MS_MAX) return SETTLED.tooLong;
   core.touch(page);
-  uncountCrash(page, slot);
-  keepMarks(page, slot, ~GRACES_MASK);
-  if (change.claims === true) claimLease(core, page, slot);
-  detach(core, page, slot);
-  if (leaseMs < 0) page.replayNegativeLeaseMs(slot, leaseMs);
-  else page.setLeaseMs(slot, leaseMs);
-  putLeased(core, page, slot, core.now + ms);
+  uncountCrash(page, position);
+  keepMarks(page, position, ~GRACES_MASK);
+  if (change.claims === true) claimLease(core, page, position);
+  detach(core, page, position);
+  if (leaseMs < 0) page.replayNegativeLeaseMs(position, leaseMs);
+  else page.setLeaseMs(position, leaseMs);
+  putLeased(core, page, position, core.now + ms);
   core.chain.mix(ms);
-  return isCancelled(page, slot) ? SETTLED.cancelled : SETTLED.ok;
+  return isCancelled(page, position) ? SETTLED.cancelled : SETTLED.ok;
 }
 
 function release(
   core: Core,
   page: QueuePage,
-  change: { slot: number; ms: number; isCrash?: boolean },
+  change: { position: number; ms: number; isCrash?: boolean },
 ): number {
-  const { slot, ms } = change;
+  const { position, ms } = change;
   core.touch(page);
-  recordAttemptEnd(core, page, slot, change.isCrash === true);
-  detach(core, page, slot);
-  if (ms === 0) requeue(core, page, slot);
-  else if (deadLettersImmediately(page) && isExhausted(core, page, slot))
-    moveToDeadLetterQueue(core, page, slot);
-  else if (!dropIfObsolete(core, page, slot)) putDelayed(core, page, slot, core.now + ms);
+  recordAttemptEnd(core, page, position, change.isCrash === true);
+  detach(core, page, position);
+  if (ms === 0) requeue(core, page, position);
+  else if (deadLettersImmediately(page) && isExhausted(core, page, position))
+    moveToDeadLetterQueue(core, page, position);
+  else if (!dropIfObsolete(core, page, position)) putDelayed(core, page, position, core.now + ms);
   core.chain.mix(ms);
   return SETTLED.ok;
 }
 
 /** Stores the failure reason for the next consumer, replacing any earlier one. */
-function setFailure(core: Core, page: QueuePage, slot: number, failure: string): void {
+function setFailure(core: Core, page: QueuePage, position: number, failure: string): void {
   core.touch(page);
-  storeFailure(core, page, slot, failure);
+  storeFailure(core, page, position, failure);
   core.chain.mix(failure.length);
 }
 
 /** Dead-letters a message that its consumer rejected permanently. Without a dead-letter queue, releases it instead. */
-function deadLetterNow(core: Core, page: QueuePage, slot: number): number {
-  if (!hasDeadLetterQueue(core, page.queue)) return release(core, page, { slot, ms: 0 });
+function deadLetterNow(core: Core, page: QueuePage, position: number): number {
+  if (!hasDeadLetterQueue(core, page.queue)) return release(core, page, { position, ms: 0 });
   core.touch(page);
-  detach(core, page, slot);
-  moveToDeadLetterQueue(core, page, slot);
+  detach(core, page, position);
+  moveToDeadLetterQueue(core, page, position);
   return SETTLED.ok;
 }
 
 /** Undoes a lease: restores the receive count and invalidates the fencing token. */
-export function undoLease(core: Core, page: QueuePage, slot: number): number {
+export function undoLease(core: Core, page: QueuePage, position: number): number {
   core.touch(page);
-  uncountCrash(page, slot);
-  const delayed = page.state(slot) === STATE.delayed;
-  if (!delayed) detach(core, page, slot);
-  page.clearFlag(slot, FLAG_BACKOFF);
-  uncountReceive(page, slot);
-  if (!delayed) requeue(core, page, slot);
+  uncountCrash(page, position);
+  const delayed = page.state(position) === STATE.delayed;
+  if (!delayed) detach(core, page, position);
+  page.clearFlag(position, FLAG_BACKOFF);
+  uncountReceive(page, position);
+  if (!delayed) requeue(core, page, position);
   return SETTLED.ok;
 }
 
 /** Takes the last delivery out of the receive count of a detached or delayed message, and invalidates its token. */
-export function uncountReceive(page: QueuePage, slot: number): void {
-  const count = page.receiveCount(slot) - 1;
+export function uncountReceive(page: QueuePage, position: number): void {
+  const count = page.receiveCount(position) - 1;
   assert(count >= 0, "a leased message must have a receive count of at least 1");
-  const firstReceived = count === 0 ? 0 : page.firstReceived(slot);
-  page.setLease(slot, { token: 0, leaseMs: 0, firstReceived, count });
-  if (count === 0) page.clearFlag(slot, FLAG_LEASE);
+  const firstReceived = count === 0 ? 0 : page.firstReceived(position);
+  page.setLease(position, { token: 0, leaseMs: 0, firstReceived, count });
+  if (count === 0) page.clearFlag(position, FLAG_LEASE);
 }

@@ -42,66 +42,75 @@ export function markWorkerLeases(core: Core, leased: LeasedMessages): void {
 }
 
 /** Whether the message's current fencing token was granted to a worker. */
-export function isWorkerLease(page: QueuePage, slot: number): boolean {
-  return (marksOf(page, slot) & MARK_WORKER) !== 0;
+export function isWorkerLease(page: QueuePage, position: number): boolean {
+  return (marksOf(page, position) & MARK_WORKER) !== 0;
 }
 
 /** Whether the lease is a last attempt that has not been claimed. */
-export function isUnclaimed(page: QueuePage, slot: number): boolean {
-  return (marksOf(page, slot) & MARK_UNCLAIMED) !== 0;
+export function isUnclaimed(page: QueuePage, position: number): boolean {
+  return (marksOf(page, position) & MARK_UNCLAIMED) !== 0;
 }
 
 /** Returns the `LAST_ATTEMPT` of a message that has been granted. */
-export function lastAttemptOf(core: Core, page: QueuePage, slot: number): number {
-  if (!isExhausted(core, page, slot)) return LAST_ATTEMPT.no;
-  return hasCrashedTwice(page, slot) ? LAST_ATTEMPT.suspect : LAST_ATTEMPT.yes;
+export function lastAttemptOf(core: Core, page: QueuePage, position: number): number {
+  if (!isExhausted(core, page, position)) return LAST_ATTEMPT.no;
+  return hasCrashedTwice(page, position) ? LAST_ATTEMPT.suspect : LAST_ATTEMPT.yes;
 }
 
 /** Whether a message has been granted to a worker, and its previous two attempts were crashes. */
-export function hasCrashedTwice(page: QueuePage, slot: number): boolean {
-  return isWorkerLease(page, slot) && crashesOf(page, slot) >= SUSPECT_CRASHES_MIN;
+export function hasCrashedTwice(page: QueuePage, position: number): boolean {
+  return isWorkerLease(page, position) && crashesOf(page, position) >= SUSPECT_CRASHES_MIN;
 }
 
 /** Claims a lease that has not ended. The caller must have touched the page, here and in the functions below. */
-export function claimLease(core: Core, page: QueuePage, slot: number): void {
-  core.chain.mix(marksOf(page, slot));
-  keepMarks(page, slot, ~MARK_UNCLAIMED);
+export function claimLease(core: Core, page: QueuePage, position: number): void {
+  core.chain.mix(marksOf(page, position));
+  keepMarks(page, position, ~MARK_UNCLAIMED);
 }
 
 /** Records how a counted attempt has ended. */
 export function recordAttemptEnd(
   core: Core,
   page: QueuePage,
-  slot: number,
+  position: number,
   isCrash: boolean,
 ): void {
   if (isCrash)
     core.leaseObserver?.onAbandoned(
       page.queue.id,
-      page.token(slot),
-      page.visibleAt(slot) <= core.now,
+      page.token(position),
+      page.visibleAt(position) <= core.now,
     );
-  if (marksOf(page, slot) === 0) return;
-  if (!isCrash) setMarks(page, slot, marksOf(page, slot) & MARK_WORKER);
-  else if (isWorkerLease(page, slot))
-    setMarks(page, slot, MARK_WORKER | Math.min(crashesOf(page, slot) + 1, CRASHES_MASK));
-  core.chain.mix(marksOf(page, slot));
+  if (marksOf(page, position) === 0) return;
+  if (!isCrash) setMarks(page, position, marksOf(page, position) & MARK_WORKER);
+  else if (isWorkerLease(page, position))
+    setMarks(page, position, MARK_WORKER | Math.min(crashesOf(page, position) + 1, CRASHES_MASK));
+  core.chain.mix(marksOf(page, position));
 }
 
 /** Tells the leader about a failed attempt. The handler of a cancelled job is expected to fail. */
-export function observeFailure(core: Core, page: QueuePage, slot: number, failure: string): void {
-  if (core.leaseObserver === undefined || isCancelled(page, slot)) return;
-  const sequence = page.firstSequence + slot;
-  const attempt = { sequence, token: page.token(slot), failure, failedAtMs: core.wall };
+export function observeFailure(
+  core: Core,
+  page: QueuePage,
+  position: number,
+  failure: string,
+): void {
+  if (core.leaseObserver === undefined || isCancelled(page, position)) return;
+  const sequence = page.firstSequence + position;
+  const attempt = { sequence, token: page.token(position), failure, failedAtMs: core.wall };
   core.leaseObserver.onFailed(page.queue.id, attempt);
 }
 
 /** Takes back the crash with which a lease has ended, if any, because the lease is being revived or undone. */
-export function uncountCrash(page: QueuePage, slot: number): void {
-  if (isWorkerLease(page, slot) && page.state(slot) !== STATE.leased && crashesOf(page, slot) > 0)
-    setMarks(page, slot, marksOf(page, slot) - 1);
+export function uncountCrash(page: QueuePage, position: number): void {
+  if (
+    isWorkerLease(page, position) &&
+    page.state(position) !== STATE.leased &&
+    crashesOf(page, position) > 0
+  )
+    setMarks(page, position, marksOf(page, position) - 1);
 }
 
-function crashesOf(page: QueuePage, slot: number): number {
-  return marksOf(page, slot) & CRASHES_MASK;
+function crashesOf(page: QueuePage, position: number): number {
+  return marksOf(page, position) & CRASHES_MASK;
 }

@@ -20,9 +20,9 @@ export function dropsDetail(
 }
 
 /** Sets the failure reason of a message whose page the caller has touched. A capped queue only replaces reasons. */
-export function storeFailure(core: Core, page: QueuePage, slot: number, failure: string): void {
-  const isNew = failure !== "" && page.failure(slot) === "";
-  if (!isNew || !dropsDetail(core, page.queue, "failure")) page.setFailure(slot, failure);
+export function storeFailure(core: Core, page: QueuePage, position: number, failure: string): void {
+  const isNew = failure !== "" && page.failure(position) === "";
+  if (!isNew || !dropsDetail(core, page.queue, "failure")) page.setFailure(position, failure);
 }
 
 /** Returns the record with which a message from another queue is stored. */

@@ -17,25 +17,29 @@ import { isAcknowledged, isCancelled } from "./job-index.ts";
 import { deleteMessage } from "./state-transitions.ts";
 
 /** Marks a leased message as cancelled. */
-export function cancelLease(core: Core, { page, slot }: Located): void {
-  if (isCancelled(page, slot)) return;
+export function cancelLease(core: Core, { page, position }: Located): void {
+  if (isCancelled(page, position)) return;
   core.touch(page.queue);
-  markLease(core, { page, slot }, "cancelled");
+  markLease(core, { page, position }, "cancelled");
   countEvent(page.queue, "cancelled");
-  recordCancellation(core, { page, slot });
+  recordCancellation(core, { page, position });
 }
 
 /** Records how a leased message ends when its lease does. The caller must have touched the queue. */
-export function markLease(core: Core, { page, slot }: Located, endsAs: "cancelled" | "done"): void {
+export function markLease(
+  core: Core,
+  { page, position }: Located,
+  endsAs: "cancelled" | "done",
+): void {
   core.touch(page);
-  core.chain.number(page.firstSequence + slot);
-  page.setJob(slot, { ...(page.job(slot) ?? PLAIN_JOB), endsAs });
+  core.chain.number(page.firstSequence + position);
+  page.setJob(position, { ...(page.job(position) ?? PLAIN_JOB), endsAs });
 }
 
 /** Deletes a detached message if it was cancelled during its lease. Returns whether it did. */
-export function dropIfCancelled(core: Core, page: QueuePage, slot: number): boolean {
-  if (!isCancelled(page, slot)) return false;
-  storeResult(core, { page, slot }, isAcknowledged(page, slot) ? "done" : "cancelled");
-  deleteMessage(core, page, slot);
+export function dropIfCancelled(core: Core, page: QueuePage, position: number): boolean {
+  if (!isCancelled(page, position)) return false;
+  storeResult(core, { page, position }, isAcknowledged(page, position) ? "done" : "cancelled");
+  deleteMessage(core, page, position);
   return true;
 }

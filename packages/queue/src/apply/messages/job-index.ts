@@ -16,21 +16,21 @@ import { dropsDetail } from "../limits/memory-cap.ts";
 import { firstSequenceOf, supersedeSlotResult } from "../results/results.ts";
 
 /** Gives a detached message its job record, and adds it to the indexes. */
-export function attachJob(core: Core, page: QueuePage, slot: number, job: Job): void {
+export function attachJob(core: Core, page: QueuePage, position: number, job: Job): void {
   const { queue } = page;
   const jobs = jobsOf(core, queue);
   const dropsAttempts = job.attempts.length > 0 && jobs.attemptLists >= ATTEMPT_LISTS_MAX;
   // Only a message from another queue can arrive with attempts.
-  page.setJob(slot, dropsAttempts ? carriedJob({ ...job, attempts: [] }) : job);
+  page.setJob(position, dropsAttempts ? carriedJob({ ...job, attempts: [] }) : job);
   if (dropsAttempts) core.jobs.dropped.attempt += job.attempts.length;
   countJob(core, queue, dropsAttempts ? { ...job, attempts: [] } : job);
   if (job.expiresAt > 0) updateExpiryTimer(jobs, page);
   if (job.slot === "") return;
   supersedeSlotResult(jobs, job.slot);
-  if (page.originQueue(slot) === queue.id)
-    jobs.positions.set(page.originSequence(slot), page.firstSequence + slot);
+  if (page.originQueue(position) === queue.id)
+    jobs.storedSequences.set(page.originSequence(position), page.firstSequence + position);
   // An array that is built with a spread has room for 17 elements, whereas `concat` allocates the exact size.
-  jobs.slots.set(job.slot, (jobs.slots.get(job.slot) ?? []).concat(page.firstSequence + slot));
+  jobs.slots.set(job.slot, (jobs.slots.get(job.slot) ?? []).concat(page.firstSequence + position));
 }
 
 /** Adds a job record to the counts of its queue. */
@@ -48,12 +48,16 @@ export function countJob(
 }
 
 /** Starts a message's time to live, if it has one, from the time at which the message becomes available. */
-export function startTimeToLive(core: Core, { page, slot }: Located, availableAt: number): void {
-  const job = page.job(slot);
+export function startTimeToLive(
+  core: Core,
+  { page, position }: Located,
+  availableAt: number,
+): void {
+  const job = page.job(position);
   if (job === undefined || job.ttlMs === 0) return;
   // A follow-up message may have expired before the cluster time of this Raft group began.
   const expiresAt = Math.max(1, availableAt + job.ttlMs);
-  page.setJob(slot, { ...job, expiresAt });
+  page.setJob(position, { ...job, expiresAt });
   updateExpiryTimer(jobsOf(core, page.queue), page);
 }
 
@@ -63,46 +67,51 @@ export function updateExpiryTimer({ expiries }: QueueJobs, { jobs }: QueuePage):
 }
 
 /** Whether the message's time to live has ended. */
-export function hasExpired(core: Core, page: QueuePage, slot: number): boolean {
-  const expiresAt = page.jobs?.expiresAt(slot) ?? 0;
+export function hasExpired(core: Core, page: QueuePage, position: number): boolean {
+  const expiresAt = page.jobs?.expiresAt(position) ?? 0;
   return expiresAt > 0 && expiresAt <= core.now;
 }
 
 /** Whether the current lease of the message has been cancelled: see cancelled-lease.ts. */
-export function isCancelled(page: QueuePage, slot: number): boolean {
-  return page.jobs?.options(slot)?.endsAs !== undefined;
+export function isCancelled(page: QueuePage, position: number): boolean {
+  return page.jobs?.options(position)?.endsAs !== undefined;
 }
 
 /** Whether an earlier delivery has acknowledged the message, which only stays until its current lease ends. */
-export function isAcknowledged(page: QueuePage, slot: number): boolean {
-  return page.jobs?.options(slot)?.endsAs === "done";
+export function isAcknowledged(page: QueuePage, position: number): boolean {
+  return page.jobs?.options(position)?.endsAs === "done";
 }
 
 /** Takes the job record from a message. Returns the message that was waiting for it in its slot, if there is one. */
-export function detachJob(core: Core, page: QueuePage, slot: number): Located | undefined {
-  const job = page.jobs?.options(slot);
+export function detachJob(core: Core, page: QueuePage, position: number): Located | undefined {
+  const job = page.jobs?.options(position);
   if (job === undefined) return undefined;
   const { queue } = page;
   const jobs = jobsOf(core, queue);
-  const successor = successorOf(page, slot);
-  page.setJob(slot, undefined);
+  const successor = successorOf(page, position);
+  page.setJob(position, undefined);
   if (job.attempts.length > 0) jobs.attemptLists -= 1;
   if (job.followUp !== undefined) jobs.waitingFollowUps -= 1;
   if (job.keepResultMs > 0)
-    core.jobs.ended.push({ queueId: queue.id, sequence: firstSequenceOf(core, page, slot) });
+    core.jobs.ended.push({ queueId: queue.id, sequence: firstSequenceOf(core, page, position) });
   updateExpiryTimer(jobs, page);
   if (page.rows !== undefined && page.jobs?.count === 0) page.jobs = undefined;
   if (job.slot === "") return undefined;
-  if (page.originQueue(slot) === queue.id) jobs.positions.delete(page.originSequence(slot));
-  const others = jobs.slots.get(job.slot)?.filter((each) => each !== page.firstSequence + slot);
+  if (page.originQueue(position) === queue.id)
+    jobs.storedSequences.delete(page.originSequence(position));
+  const others = jobs.slots.get(job.slot)?.filter((each) => each !== page.firstSequence + position);
   if (others === undefined || others.length === 0) jobs.slots.delete(job.slot);
   else jobs.slots.set(job.slot, others.slice());
   return successor;
 }
 
 /** Adds a failed attempt to the record of a message whose page the caller has touched. */
-export function recordFailedAttempt(core: Core, { page, slot }: Located, failure: string): void {
-  const job = page.job(slot) ?? PLAIN_JOB;
+export function recordFailedAttempt(
+  core: Core,
+  { page, position }: Located,
+  failure: string,
+): void {
+  const job = page.job(position) ?? PLAIN_JOB;
   const jobs = jobsOf(core, page.queue);
   const last = job.attempts.at(-1);
   const isAtLimit = last === undefined && jobs.attemptLists >= ATTEMPT_LISTS_MAX;
@@ -110,8 +119,8 @@ export function recordFailedAttempt(core: Core, { page, slot }: Located, failure
   if (last === undefined) jobs.attemptLists += 1;
   // A message usually fails for the same reason again, and its attempts then share one string.
   const text = last?.failure === failure ? last.failure : failure;
-  const attempt = { number: page.receiveCount(slot), failedAtMs: core.wall, failure: text };
-  page.setJob(slot, { ...job, attempts: job.attempts.slice(1 - ATTEMPTS_MAX).concat(attempt) });
+  const attempt = { number: page.receiveCount(position), failedAtMs: core.wall, failure: text };
+  page.setJob(position, { ...job, attempts: job.attempts.slice(1 - ATTEMPTS_MAX).concat(attempt) });
 }
 
 /** Empties the indexes of a queue whose messages are all being removed. Results, buckets and schedules stay. */
@@ -121,7 +130,7 @@ export function clearJobIndexes(core: Core, queue: QueueState): void {
   if (jobs === undefined) return;
   jobs.expiries.clear();
   jobs.slots = new ShardedMap();
-  jobs.positions = new ShardedMap();
+  jobs.storedSequences = new ShardedMap();
   jobs.waitingFollowUps = 0;
   jobs.attemptLists = 0;
   core.jobs.ended.push({ queueId: queue.id, sequence: 0 });

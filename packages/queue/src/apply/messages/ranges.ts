@@ -24,7 +24,7 @@ import {
   BASE_WORDS,
   FLAG_LEASE,
   FLAG_ORIGIN,
-  PAGE_SLOTS_MAX,
+  PAGE_POSITIONS_MAX,
   STATE,
   STATE_MASK,
 } from "../../state/pages/page-layout.ts";
@@ -67,13 +67,13 @@ export function appendRange(
   const entryLow = base[(start - 1) * BASE_WORDS] ?? 0;
   const entryHighAndTime = base[(start - 1) * BASE_WORDS + 5] ?? 0;
   const end = Math.min(page.size, start + max);
-  let slot = start;
-  for (; slot < end; slot++) {
+  let position = start;
+  for (; position < end; position++) {
     if (!isBatch) {
       if (call.view.getUint32(call.at, true) !== delayWord) break;
       call.at += DELAY_BYTES;
     }
-    const row = slot * BASE_WORDS;
+    const row = position * BASE_WORDS;
     base[row] = entryLow;
     base[row + 1] = (call.at << 8) | STATE.fresh;
     base[row + 2] = 0;
@@ -83,9 +83,9 @@ export function appendRange(
     base[row + 4] = 0;
     base[row + 5] = entryHighAndTime;
   }
-  const count = slot - start;
-  flipBits(ready, start, slot);
-  page.used = slot;
+  const count = position - start;
+  flipBits(ready, start, position);
+  page.used = position;
   page.live += count;
   page.freshCount += count;
   queue.available += count;
@@ -108,15 +108,15 @@ export function leaseRange(
   if (lease === undefined || !startsRange(core, page, first) || page.receiveCount(first) !== 1)
     return;
   const token = lease[first * LEASE_WORDS + TOKEN_WORD] ?? 0;
-  if (!isNear(token + PAGE_SLOTS_MAX)) return;
+  if (!isNear(token + PAGE_POSITIONS_MAX)) return;
   const durationAndCount = lease[first * LEASE_WORDS + 1] ?? 0;
   const firstReceived = lease[first * LEASE_WORDS + FIRST_RECEIVED_WORD] ?? 0;
   const visibleAtLow = base[first * BASE_WORDS + 2] ?? 0;
   const visibleAtHigh = (base[first * BASE_WORDS + 5] ?? 0) & VISIBLE_AT_HIGH;
   const end = Math.min(page.used, first + 1 + budget.messages);
-  let slot = first + 1;
-  for (; slot < end; slot++) {
-    const row = slot * BASE_WORDS;
+  let position = first + 1;
+  for (; position < end; position++) {
+    const row = position * BASE_WORDS;
     const offsetAndFlags = base[row + 1] ?? 0;
     const bytes = sizeOfClass((base[row + 3] ?? 0) & 0xff);
     if ((offsetAndFlags & RANGE_FLAGS) !== STATE.fresh || bytes > budget.bytes) break;
@@ -124,13 +124,13 @@ export function leaseRange(
     base[row + 1] = (offsetAndFlags & ~RANGE_FLAGS) | PLAIN_LEASE;
     base[row + 2] = visibleAtLow;
     base[row + 5] = ((base[row + 5] ?? 0) & ~VISIBLE_AT_HIGH) | visibleAtHigh;
-    lease[slot * LEASE_WORDS + TOKEN_WORD] = token + (slot - first);
-    lease[slot * LEASE_WORDS + 1] = durationAndCount;
-    lease[slot * LEASE_WORDS + FIRST_RECEIVED_WORD] = firstReceived;
+    lease[position * LEASE_WORDS + TOKEN_WORD] = token + (position - first);
+    lease[position * LEASE_WORDS + 1] = durationAndCount;
+    lease[position * LEASE_WORDS + FIRST_RECEIVED_WORD] = firstReceived;
   }
-  const count = slot - first - 1;
+  const count = position - first - 1;
   if (count === 0) return;
-  flipBits(ready, first + 1, slot);
+  flipBits(ready, first + 1, position);
   call.leased.extendRange(count);
   core.chain.mixSeries(firstSequence + first + 1, 1, count);
   core.deadlines.insertRange(page, first, count);
@@ -160,18 +160,18 @@ export function deleteRange(
   core.touch(page);
   const firstToken = receipt.token - tokenBase;
   const end = Math.min(page.used, first + 1 + receipt.max);
-  let slot = first + 1;
-  for (; slot < end; slot++) {
-    const offsetAndFlags = base[slot * BASE_WORDS + 1] ?? 0;
+  let position = first + 1;
+  for (; position < end; position++) {
+    const offsetAndFlags = base[position * BASE_WORDS + 1] ?? 0;
     if ((offsetAndFlags & RANGE_FLAGS) !== PLAIN_LEASE) break;
-    if (lease[(slot - 1) * LEASE_WORDS + NEXT_WORD] !== slot) break;
-    if (lease[slot * LEASE_WORDS + TOKEN_WORD] !== firstToken + (slot - first)) break;
-    base[slot * BASE_WORDS + 1] = offsetAndFlags & ~STATE_MASK;
-    queue.bodyBytes -= sizeOfClass((base[slot * BASE_WORDS + 3] ?? 0) & 0xff);
+    if (lease[(position - 1) * LEASE_WORDS + NEXT_WORD] !== position) break;
+    if (lease[position * LEASE_WORDS + TOKEN_WORD] !== firstToken + (position - first)) break;
+    base[position * BASE_WORDS + 1] = offsetAndFlags & ~STATE_MASK;
+    queue.bodyBytes -= sizeOfClass((base[position * BASE_WORDS + 3] ?? 0) & 0xff);
   }
-  const count = slot - first - 1;
+  const count = position - first - 1;
   if (count === 0) return 0;
-  releaseBodies(core, page, first + 1, slot);
+  releaseBodies(core, page, first + 1, position);
   core.deadlines.removeRange(page, first, count);
   page.live -= count;
   queue.inFlight -= count;
@@ -188,27 +188,27 @@ function flipBits(bitmap: Uint32Array, start: number, end: number): void {
   }
 }
 
-/** Releases the bodies of the slots from `start` up to `end`, with one count for each log entry. */
+/** Releases the bodies of the positions from `start` up to `end`, with one count for each log entry. */
 function releaseBodies(core: Core, page: QueuePage, start: number, end: number): void {
   if (page.isInLogOrder && page.entry(start) === page.entry(end - 1)) {
     core.releasedBodies.add(page.entry(start), end - start);
     return;
   }
-  for (let from = start, slot = start; from < end; from = slot) {
+  for (let from = start, position = start; from < end; from = position) {
     const entry = page.entry(from);
-    while (slot < end && page.entry(slot) === entry) slot += 1;
-    core.releasedBodies.add(entry, slot - from);
+    while (position < end && page.entry(position) === entry) position += 1;
+    core.releasedBodies.add(entry, position - from);
   }
 }
 
-/** Whether the slot is leased, and neither its queue nor its page keeps state outside the two planes' rows. */
-function startsRange(core: Core, page: QueuePage, slot: number): boolean {
+/** Whether the position is leased, and neither its queue nor its page keeps state outside the two planes' rows. */
+function startsRange(core: Core, page: QueuePage, position: number): boolean {
   const { queue } = page;
   return (
     core.usesRanges &&
     (queue.fifo ?? queue.fair ?? queue.jobs) === undefined &&
     queue.countsInTable.size === 0 &&
     (page.rows ?? page.jobs ?? page.tokenHighs ?? page.firstReceivedHighs) === undefined &&
-    (page.flags(slot) & RANGE_FLAGS) === PLAIN_LEASE
+    (page.flags(position) & RANGE_FLAGS) === PLAIN_LEASE
   );
 }

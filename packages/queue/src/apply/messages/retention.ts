@@ -14,30 +14,33 @@ import type { QueuePage } from "../../state/queue.ts";
 import { trackEnqueueSecond } from "./state-transitions.ts";
 
 /** Makes a message's retention period start at the cluster time `dueAt`. The caller must have touched its page. */
-export function restartRetention(core: Core, { page, slot }: Located, dueAt: number): void {
+export function restartRetention(core: Core, { page, position }: Located, dueAt: number): void {
   const enqueuedSecond = Math.floor(dueAt / 1_000);
-  if (enqueuedSecond === page.enqueuedSecond(slot)) return;
-  page.setOrigin(slot, originWith(page, slot, enqueuedSecond, page.postponements(slot)));
+  if (enqueuedSecond === page.enqueuedSecond(position)) return;
+  page.setOrigin(
+    position,
+    originWith(page, position, enqueuedSecond, page.postponements(position)),
+  );
   trackEnqueueSecond(core, page.queue, enqueuedSecond);
 }
 
 /** Counts a postponement of a message whose page the caller has touched. */
-export function countPostponement({ page, slot }: Located): void {
-  const count = Math.min(page.postponements(slot) + 1, POSTPONEMENTS_COUNTED_MAX);
-  page.setOrigin(slot, originWith(page, slot, page.enqueuedSecond(slot), count));
+export function countPostponement({ page, position }: Located): void {
+  const count = Math.min(page.postponements(position) + 1, POSTPONEMENTS_COUNTED_MAX);
+  page.setOrigin(position, originWith(page, position, page.enqueuedSecond(position), count));
 }
 
 function originWith(
   page: QueuePage,
-  slot: number,
+  position: number,
   enqueuedSecond: number,
   postponements: number,
 ): Origin {
   return {
-    queue: page.originQueue(slot),
-    sequence: page.originSequence(slot),
-    source: page.sourceQueue(slot),
-    countOnArrival: page.countOnArrival(slot),
+    queue: page.originQueue(position),
+    sequence: page.originSequence(position),
+    source: page.sourceQueue(position),
+    countOnArrival: page.countOnArrival(position),
     enqueuedSecond,
     postponements,
   };

@@ -15,12 +15,12 @@ const DRIFT_PERIOD_MS = 500;
 const LAST_HOP_MS = 1_000;
 
 /** Returns the order of a stored message. */
-export function orderOf({ page, slot }: Located): SendOrder {
-  const imported = page.job(slot)?.movedSlot?.order;
+export function orderOf({ page, position }: Located): SendOrder {
+  const imported = page.job(position)?.movedSlot?.order;
   if (imported !== undefined) return imported;
-  const source = page.originQueue(slot);
-  if (source !== 0) return { source, sequence: page.originSequence(slot) };
-  return { source: page.queue.id, sequence: page.firstSequence + slot };
+  const source = page.originQueue(position);
+  if (source !== 0) return { source, sequence: page.originSequence(position) };
+  return { source: page.queue.id, sequence: page.firstSequence + position };
 }
 
 /** Returns the newest message of a slot, which may be in flight. */
@@ -68,7 +68,7 @@ export function hasUnknownOrder(
   const other = newestInSlot(queue, ours?.name ?? job?.slot ?? "");
   if (other === undefined || orderOf(other).source === order.source) return false;
   if (changesQueue) return true;
-  const theirs = other.page.job(other.slot)?.movedSlot;
+  const theirs = other.page.job(other.position)?.movedSlot;
   if (!core.rules.marksSlotArrivals || ours === undefined || theirs === undefined) return false;
   return (
     (theirs.order !== undefined && theirs.leftAtMs >= ours.leftAtMs) ||
@@ -83,7 +83,7 @@ export function hasUnknownOrder(
 export function isOvertaken(core: Core, queue: QueueState, name: string, ours: SlotSend): boolean {
   if (ours.order === undefined) return false;
   const newest = newestInSlot(queue, name);
-  const theirs = newest?.page.jobs?.options(newest.slot)?.sent;
+  const theirs = newest?.page.jobs?.options(newest.position)?.sent;
   if (theirs === undefined) return false;
   if (theirs.order?.source === ours.order.source)
     return theirs.order.sequence > ours.order.sequence;
@@ -98,7 +98,9 @@ export function violatesUniqueness(
   moving: Pick<JobOptions, "slot" | "isUnique"> & Partial<Pick<Job, "movedSlot">> = {},
 ): boolean {
   const other = newestInSlot(queue, moving.movedSlot?.name ?? moving.slot ?? "");
-  return other !== undefined && (moving.isUnique ?? other.page.job(other.slot)?.isUnique) === true;
+  return (
+    other !== undefined && (moving.isUnique ?? other.page.job(other.position)?.isUnique) === true
+  );
 }
 
 /** Returns the occupant of which a new message with these options would be a duplicate. See unique-slots.ts. */
@@ -109,8 +111,10 @@ export function findOccupant(
 ): Located | undefined {
   const newest = options.isUnique && newestInSlot(queue, options.slot ?? "");
   if (newest === undefined) return undefined;
-  const { page, slot } = newest;
+  const { page, position } = newest;
   const hasEnded =
-    page.state(slot) === STATE.leased ? isCancelled(page, slot) : hasExpired(core, page, slot);
+    page.state(position) === STATE.leased
+      ? isCancelled(page, position)
+      : hasExpired(core, page, position);
   return hasEnded ? undefined : newest;
 }

@@ -9,7 +9,7 @@ import type { Key } from "../../format/keys.ts";
 import { DEFAULT_ATTRIBUTES } from "../../format/queues/attributes.ts";
 import { Core } from "../../state/core.ts";
 import { FifoState } from "../../state/order/fifo-state.ts";
-import { NO_REFERENCE, slotOf } from "../../state/pages/page-pool.ts";
+import { NO_REFERENCE, positionOf } from "../../state/pages/page-pool.ts";
 import { type QueuePage, QueueState } from "../../state/queue.ts";
 import { MARK } from "../../state/units/units.ts";
 import { HeaderUnit } from "../../views/checkpoints/header-unit.ts";
@@ -133,10 +133,10 @@ class QueueWithModel {
     this.model = new Model(kind);
   }
 
-  at({ sequence }: Message): { page: QueuePage; slot: number } {
+  at({ sequence }: Message): { page: QueuePage; position: number } {
     const page = this.queue.find(sequence);
     if (page === undefined) throw new Error(`message ${sequence} does not exist`);
-    return { page, slot: sequence - page.firstSequence };
+    return { page, position: sequence - page.firstSequence };
   }
 
   send(group: number, delayMs: number): void {
@@ -144,38 +144,38 @@ class QueueWithModel {
     const second = Math.floor(core.now / 1_000);
     const sequence = queue.nextSequence;
     const page = openPage(core, queue, 1, second);
-    const slot = appendMessage(core, page, { entry: 1, offset: 16, sizeClass: 1 });
-    expect(page.firstSequence + slot).toBe(sequence);
+    const position = appendMessage(core, page, { entry: 1, offset: 16, sizeClass: 1 });
+    expect(page.firstSequence + position).toBe(sequence);
     const until = core.now + delayMs;
     const message: Message = { sequence, group, second, state: "detached", until, received: false };
     model.messages.push(message);
-    if (queue.fifo !== undefined) joinGroup(core.pool, page, slot, keyOf(group));
-    else if (group > 0) joinTenant(core, page, slot, keyOf(group));
-    if (delayMs > 0) putDelayed(core, page, slot, until);
-    else putReady(core, page, slot);
+    if (queue.fifo !== undefined) joinGroup(core.pool, page, position, keyOf(group));
+    else if (group > 0) joinTenant(core, page, position, keyOf(group));
+    if (delayMs > 0) putDelayed(core, page, position, until);
+    else putReady(core, page, position);
     model.move(message, delayMs > 0 ? "delayed" : "ready");
   }
 
   grant(message: Message, leaseMs: number): void {
-    const { page, slot } = this.at(message);
-    grant(this.core, page, slot, leaseMs);
+    const { page, position } = this.at(message);
+    grant(this.core, page, position, leaseMs);
     this.model.move(message, "leased");
     message.received = true;
     message.until = this.core.now + leaseMs;
   }
 
   delete(message: Message): void {
-    const { page, slot } = this.at(message);
-    detach(this.core, page, slot);
-    deleteMessage(this.core, page, slot);
+    const { page, position } = this.at(message);
+    detach(this.core, page, position);
+    deleteMessage(this.core, page, position);
     this.model.delete(message);
   }
 
   toOutbox(message: Message): void {
-    const { page, slot } = this.at(message);
-    detach(this.core, page, slot);
+    const { page, position } = this.at(message);
+    detach(this.core, page, position);
     this.model.move(message, "detached");
-    putOutbox(this.core, { page, slot }, 9, "dead-letter");
+    putOutbox(this.core, { page, position }, 9, "dead-letter");
     this.model.move(message, "outbox");
     this.outbox.push(message);
   }
@@ -205,7 +205,7 @@ class QueueWithModel {
 
   sequenceOf(reference: number): number | undefined {
     if (reference === NO_REFERENCE) return undefined;
-    return this.core.pool.pageOf(reference).firstSequence + slotOf(reference);
+    return this.core.pool.pageOf(reference).firstSequence + positionOf(reference);
   }
 
   /** The queue's counterpart of `Model.heads`. */
@@ -319,7 +319,7 @@ describe("the pages of a queue", () => {
     [512, 0, 512],
     [5_000, 0, 512],
     [1, 33, 64],
-  ])("a new page for %i more messages in a queue of %i has %i slots", (more, held, size) => {
+  ])("a new page for %i more messages in a queue of %i has %i positions", (more, held, size) => {
     const { core, queue } = new QueueWithModel("plain");
     queue.available = held;
     expect(openPage(core, queue, more, 5).size).toBe(size);
@@ -335,8 +335,8 @@ describe("the pages of a queue", () => {
     const { core, queue } = new QueueWithModel("plain");
     core.now = 100_000;
     const page = openPage(core, queue, 1, 100);
-    const slot = appendMessage(core, page, body);
-    putReady(core, page, slot);
+    const position = appendMessage(core, page, body);
+    putReady(core, page, position);
     expect(openPage(core, queue, 1, 100 + later) === page).toBe(isSame);
     expect(queue.pages.length).toBe(isSame ? 1 : 2);
   });
@@ -371,24 +371,24 @@ describe("the pages of a queue", () => {
   it("deleting a message removes its receive count and failure reason from the queue's tables", () => {
     const { core, queue } = new QueueWithModel("plain");
     const page = openPage(core, queue, 1, 0);
-    const [first = 0, slot = 0] = [1, 2].map(() => appendMessage(core, page, body));
+    const [first = 0, position = 0] = [1, 2].map(() => appendMessage(core, page, body));
     putReady(core, page, first);
     core.pool.ensureLeasePlane(page);
-    page.setLease(slot, { token: 0, leaseMs: 0, firstReceived: 1, count: 70 });
-    page.setFailure(slot, "a time-out");
-    putReady(core, page, slot);
+    page.setLease(position, { token: 0, leaseMs: 0, firstReceived: 1, count: 70 });
+    page.setFailure(position, "a time-out");
+    putReady(core, page, position);
     expect([queue.countsInTable.size, queue.failures.size]).toEqual([1, 1]);
-    detach(core, page, slot);
-    deleteMessage(core, page, slot);
+    detach(core, page, position);
+    deleteMessage(core, page, position);
     expect([queue.countsInTable.size, queue.failures.size]).toEqual([0, 0]);
   });
 
   it("a page is not freed while one of its messages is between two states", () => {
     const { core, queue } = new QueueWithModel("plain");
     const page = openPage(core, queue, 100, 0);
-    const slots = [1, 2].map(() => appendMessage(core, page, body));
-    for (const slot of slots) putReady(core, page, slot);
-    for (const slot of slots) detach(core, page, slot);
+    const positions = [1, 2].map(() => appendMessage(core, page, body));
+    for (const position of positions) putReady(core, page, position);
+    for (const position of positions) detach(core, page, position);
     deleteMessage(core, page, 0);
     expect(queue.pages.last() === page).toBe(true);
     putReady(core, page, 1);

@@ -1,6 +1,6 @@
 /**
  * The state transitions of a message. Every transition goes through this file, which keeps the counters, ready sets,
- * deadline index and checkpoint marks consistent with the slot states.
+ * deadline index and checkpoint marks consistent with the states of the messages.
  *
  *     (new) --> delayed --due--> ready <--> leased --> dead
  *     (new) --> ready                      leased --> delayed (release with delay)
@@ -16,9 +16,9 @@ import { sizeOfClass } from "../../format/messages/size-class.ts";
 import type { Core } from "../../state/core.ts";
 import {
   FLAG_BACKOFF,
+  PAGE_POSITIONS_MAX,
+  PAGE_POSITIONS_MIN,
   PAGE_SECONDS_MAX,
-  PAGE_SLOTS_MAX,
-  PAGE_SLOTS_MIN,
   STATE,
 } from "../../state/pages/page-layout.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
@@ -44,8 +44,8 @@ export function openPage(
     return last;
   }
   const wanted = Math.max(queue.stored, expected);
-  let size = PAGE_SLOTS_MIN;
-  while (size < wanted && size < PAGE_SLOTS_MAX) size *= 2;
+  let size = PAGE_POSITIONS_MIN;
+  while (size < wanted && size < PAGE_POSITIONS_MAX) size *= 2;
   // Free an empty last page now, because no later deletion would free it.
   if (last !== undefined && last.live === 0) freePage(core, last);
   if (last !== undefined && last.live > 0) core.pool.onClosed(last);
@@ -87,19 +87,19 @@ export interface BodyLocation {
   readonly sizeClass: number;
 }
 
-/** Appends a detached message that is enqueued now, and returns its slot. `page` must not be full. */
+/** Appends a detached message that is enqueued now, and returns its position. `page` must not be full. */
 export function appendMessage(core: Core, page: QueuePage, body: BodyLocation): number {
   const queue = page.queue;
   const second = Math.floor(core.now / 1_000);
   takeSequence(queue);
   core.stored += 1;
   if (body.entry < core.appliedIndex) page.isInLogOrder = false;
-  const slot = page.append(body.entry, body.offset, { sizeClass: body.sizeClass, second });
+  const position = page.append(body.entry, body.offset, { sizeClass: body.sizeClass, second });
   trackEnqueueSecond(core, queue, second);
-  return slot;
+  return position;
 }
 
-/** Takes the queue's next sequence number and leaves its slot empty, because a page has consecutive numbers. */
+/** Takes the queue's next sequence number and leaves its position empty, because a page has consecutive numbers. */
 export function skipPosition(core: Core, queue: QueueState, expected: number): number {
   const second = Math.floor(core.now / 1_000);
   const page = openPage(core, queue, expected, second);
@@ -118,89 +118,90 @@ export function trackEnqueueSecond(core: Core, queue: QueueState, second: number
 }
 
 /** Makes a detached message ready: as redelivered if it was received in this queue before, otherwise as fresh. */
-export function putReady(core: Core, page: QueuePage, slot: number): void {
+export function putReady(core: Core, page: QueuePage, position: number): void {
   const queue = page.queue;
-  const redelivered = page.receivesHere(slot) > 0;
-  page.setState(slot, redelivered ? STATE.redelivered : STATE.fresh);
-  if (isInReadyHeap(page, slot)) tenantReady(page, slot);
-  else if (page.setReady(slot, redelivered)) queue.pages.setReady(page, redelivered, true);
+  const redelivered = page.receivesHere(position) > 0;
+  page.setState(position, redelivered ? STATE.redelivered : STATE.fresh);
+  if (isInReadyHeap(page, position)) tenantReady(page, position);
+  else if (page.setReady(position, redelivered)) queue.pages.setReady(page, redelivered, true);
   queue.available += 1;
-  if (queue.jobs !== undefined) parkEarly(core, queue, page.group(slot));
-  if (queue.fifo !== undefined) groupReady(core, page, slot);
+  if (queue.jobs !== undefined) parkEarly(core, queue, page.group(position));
+  if (queue.fifo !== undefined) groupReady(core, page, position);
   else if (!queue.woken) core.wake(queue);
 }
 
 /** Makes a detached message delayed until `time`. */
-export function putDelayed(core: Core, page: QueuePage, slot: number, time: number): void {
+export function putDelayed(core: Core, page: QueuePage, position: number, time: number): void {
   core.pool.ensureLeasePlane(page);
-  page.setState(slot, STATE.delayed);
-  page.setVisibleAt(slot, time);
-  core.deadlines.insert(page, slot);
+  page.setState(position, STATE.delayed);
+  page.setVisibleAt(position, time);
+  core.deadlines.insert(page, position);
   page.queue.delayed += 1;
 }
 
 /** Makes a detached message delayed until `time`, or ready if that time has come. */
-export function putDue(core: Core, page: QueuePage, slot: number, time: number): void {
-  if (time > core.now) putDelayed(core, page, slot, time);
-  else putReady(core, page, slot);
+export function putDue(core: Core, page: QueuePage, position: number, time: number): void {
+  if (time > core.now) putDelayed(core, page, position, time);
+  else putReady(core, page, position);
 }
 
 /** Makes a detached message leased until `time`. Its lease words must already be written. */
-export function putLeased(core: Core, page: QueuePage, slot: number, time: number): void {
-  page.setState(slot, STATE.leased);
-  page.setVisibleAt(slot, time);
-  core.deadlines.insert(page, slot);
+export function putLeased(core: Core, page: QueuePage, position: number, time: number): void {
+  page.setState(position, STATE.leased);
+  page.setVisibleAt(position, time);
+  core.deadlines.insert(page, position);
   page.queue.inFlight += 1;
-  if (isOfTenant(page, slot)) page.queue.fair?.changeInFlight(page.group(slot), 1);
+  if (isOfTenant(page, position)) page.queue.fair?.changeInFlight(page.group(position), 1);
 }
 
 /** Removes a ready, delayed or leased message from its state. The caller must then give it a new state or delete it. */
-export function detach(core: Core, page: QueuePage, slot: number): void {
+export function detach(core: Core, page: QueuePage, position: number): void {
   const queue = page.queue;
-  const state = page.state(slot);
+  const state = page.state(position);
   switch (state) {
     case STATE.fresh:
     case STATE.redelivered: {
       const redelivered = state === STATE.redelivered;
-      if (isInReadyHeap(page, slot)) tenantNotReady(page, slot);
-      else if (page.clearReady(slot, redelivered)) queue.pages.setReady(page, redelivered, false);
+      if (isInReadyHeap(page, position)) tenantNotReady(page, position);
+      else if (page.clearReady(position, redelivered))
+        queue.pages.setReady(page, redelivered, false);
       queue.available -= 1;
       break;
     }
     case STATE.delayed:
-      core.deadlines.remove(page, slot);
+      core.deadlines.remove(page, position);
       queue.delayed -= 1;
-      page.clearFlag(slot, FLAG_BACKOFF);
+      page.clearFlag(position, FLAG_BACKOFF);
       break;
     case STATE.leased:
-      core.deadlines.remove(page, slot);
+      core.deadlines.remove(page, position);
       queue.inFlight -= 1;
-      if (isOfTenant(page, slot)) queue.fair?.changeInFlight(page.group(slot), -1);
+      if (isOfTenant(page, position)) queue.fair?.changeInFlight(page.group(position), -1);
       if (queue.fifo !== undefined && queue.inFlight === FIFO_IN_FLIGHT_MAX - 1) core.wake(queue);
-      if (queue.jobs !== undefined) afterLeaseEnded(core, queue, page.group(slot));
+      if (queue.jobs !== undefined) afterLeaseEnded(core, queue, page.group(position));
       break;
     default:
       assert(false, "only a ready, delayed or leased message can be detached");
   }
-  if (queue.fifo !== undefined) groupDetached(page, slot);
+  if (queue.fifo !== undefined) groupDetached(page, position);
 }
 
 /** Deletes a detached message and releases its body. The page is freed with its last message. */
-export function deleteMessage(core: Core, page: QueuePage, slot: number): void {
-  core.releasedBodies.add(page.entry(slot), 1);
-  removeMessage(core, page, slot);
+export function deleteMessage(core: Core, page: QueuePage, position: number): void {
+  core.releasedBodies.add(page.entry(position), 1);
+  removeMessage(core, page, position);
 }
 
 /** Removes a detached message from this queue without releasing its body, which a moved message still needs. */
-export function removeMessage(core: Core, page: QueuePage, slot: number): void {
+export function removeMessage(core: Core, page: QueuePage, position: number): void {
   const queue = page.queue;
-  if (page.jobs !== undefined) releaseJob(core, page, slot);
-  if (queue.fifo !== undefined) leaveGroup(core, page, slot);
-  else if (isOfTenant(page, slot)) queue.fair?.tenants.release(page.group(slot));
-  page.setState(slot, STATE.dead);
-  if (queue.countsInTable.size > 0) queue.countsInTable.delete(page.firstSequence + slot);
-  queue.failures.delete(page.firstSequence + slot);
-  queue.bodyBytes -= sizeOfClass(page.sizeClass(slot));
+  if (page.jobs !== undefined) releaseJob(core, page, position);
+  if (queue.fifo !== undefined) leaveGroup(core, page, position);
+  else if (isOfTenant(page, position)) queue.fair?.tenants.release(page.group(position));
+  page.setState(position, STATE.dead);
+  if (queue.countsInTable.size > 0) queue.countsInTable.delete(page.firstSequence + position);
+  queue.failures.delete(page.firstSequence + position);
+  queue.bodyBytes -= sizeOfClass(page.sizeClass(position));
   page.live -= 1;
   core.stored -= 1;
   if (page.live > 0) {
@@ -216,19 +217,19 @@ export function removeMessage(core: Core, page: QueuePage, slot: number): void {
 }
 
 /** Takes the job record from a detached message. A message that waited for it in its slot then takes its turn. */
-export function releaseJob(core: Core, page: QueuePage, slot: number): void {
-  const next = detachJob(core, page, slot);
+export function releaseJob(core: Core, page: QueuePage, position: number): void {
+  const next = detachJob(core, page, position);
   if (next === undefined) return;
-  const dueAt = Math.max(core.now, next.page.job(next.slot)?.dueAt ?? 0);
+  const dueAt = Math.max(core.now, next.page.job(next.position)?.dueAt ?? 0);
   core.touch(next.page);
-  detach(core, next.page, next.slot);
+  detach(core, next.page, next.position);
   startTimeToLive(core, next, dueAt);
-  putDue(core, next.page, next.slot, dueAt);
+  putDue(core, next.page, next.position, dueAt);
 }
 
 function freeTail(core: Core, queue: QueueState): void {
   const last = queue.pages.last();
-  if (last !== undefined && last.live === 0 && last.size > PAGE_SLOTS_MIN) freePage(core, last);
+  if (last !== undefined && last.live === 0 && last.size > PAGE_POSITIONS_MIN) freePage(core, last);
 }
 
 function freePage(core: Core, page: QueuePage): void {
@@ -241,7 +242,7 @@ function freePage(core: Core, page: QueuePage): void {
   core.pool.free(page);
 }
 
-/** Returns the name of a slot state, for invariant violation reports. */
+/** Returns the name of a state, for invariant violation reports. */
 export function stateName(state: number): keyof typeof STATE {
   switch (state) {
     case STATE.dead:

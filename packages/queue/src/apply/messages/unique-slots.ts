@@ -31,16 +31,16 @@ export function joinOccupant(
     expireWaiting(core, queue, options);
     return undefined;
   }
-  const { page, slot } = occupant;
-  const job = must(page.job(slot), "the job record of a message in a slot");
+  const { page, position } = occupant;
+  const job = must(page.job(position), "the job record of a message in a slot");
   const { keepResultMs = 0 } = options;
-  core.chain.number(page.firstSequence + slot);
+  core.chain.number(page.firstSequence + position);
   // A worker that was not asked for a result sends none, and an empty result would pass for that of its handler.
   const canHaveResult =
-    resultDemandOf(job) !== RESULT_DEMAND.none || page.state(slot) !== STATE.leased;
+    resultDemandOf(job) !== RESULT_DEMAND.none || page.state(position) !== STATE.leased;
   if (keepResultMs > job.keepResultMs && canHaveResult) {
     core.touch(page);
-    page.setJob(slot, { ...job, keepResultMs });
+    page.setJob(position, { ...job, keepResultMs });
   }
   return idOf(occupant);
 }
@@ -50,8 +50,8 @@ export function expireWaiting(core: Core, queue: QueueState, options: JobOptions
   const waiting = options.isUnique && waitingInSlot(queue, options.slot ?? "");
   if (waiting === undefined) return;
   core.touch(waiting.page);
-  detach(core, waiting.page, waiting.slot);
-  expireMessage(core, waiting.page, waiting.slot);
+  detach(core, waiting.page, waiting.position);
+  expireMessage(core, waiting.page, waiting.position);
 }
 
 /** Returns the `RESULT_DEMAND` with which a message is granted. */

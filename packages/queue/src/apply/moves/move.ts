@@ -73,7 +73,7 @@ export function applyStartMove(core: Core, call: Call): void {
     reject(core, call, "task-running");
     return;
   }
-  if (!hasFreeSlot(core, source)) {
+  if (!mayStartTask(core, source)) {
     reject(core, call, "limit-reached");
     return;
   }
@@ -102,8 +102,8 @@ export function applyStartMove(core: Core, call: Call): void {
   completeWithTask(call, task);
 }
 
-/** The tasks in the partitions of one queue are one task to the user, so they share a slot. */
-function hasFreeSlot(core: Core, source: QueueState): boolean {
+/** The tasks in the partitions of one queue are one task to the user, so they count once towards the limit. */
+function mayStartTask(core: Core, source: QueueState): boolean {
   const queueOfSource = (id: number): number => core.queues.get(id)?.partition?.parent ?? id;
   const queues = new Set(core.moves.running.map((tasks) => queueOfSource(tasks.source)));
   return queues.size < MOVES_RUNNING_MAX || queues.has(queueOfSource(source.id));
@@ -271,7 +271,7 @@ function taskOf(core: Core, item: ShippedItem): { tasks: MoveTasks; task: MoveTa
 
 interface Found {
   readonly page: QueuePage;
-  readonly slot: number;
+  readonly position: number;
 }
 
 /** The scan position of a step. Earlier messages are either not movable or tracked in `ReadyHeads`. */
@@ -284,20 +284,21 @@ type Cursor = Pick<ReadyHeads, "from">;
 function nextMovable(queue: QueueState, cursor: Cursor, horizon: number): Found | undefined {
   const tracked = oldestTrackedHead(queue);
   if (tracked !== undefined) return isBelow(tracked, horizon) ? tracked : undefined;
-  for (let position = queue.pages.positionAfter(cursor.from - 1); ; position++) {
-    const page = queue.pages.at(position);
+  for (let index = queue.pages.indexAfter(cursor.from - 1); ; index++) {
+    const page = queue.pages.at(index);
     if (page === undefined || page.firstSequence >= horizon) return undefined;
-    let slot = readyFrom(page, Math.max(0, cursor.from - page.firstSequence));
-    while (slot >= 0 && !isGroupHead(queue, page, slot)) slot = readyFrom(page, slot + 1);
-    if (slot < 0) continue;
-    if (!isBelow({ page, slot }, horizon)) return undefined;
-    cursor.from = page.firstSequence + slot;
-    return { page, slot };
+    let position = readyFrom(page, Math.max(0, cursor.from - page.firstSequence));
+    while (position >= 0 && !isGroupHead(queue, page, position))
+      position = readyFrom(page, position + 1);
+    if (position < 0) continue;
+    if (!isBelow({ page, position }, horizon)) return undefined;
+    cursor.from = page.firstSequence + position;
+    return { page, position };
   }
 }
 
-function isBelow({ page, slot }: Found, horizon: number): boolean {
-  return page.firstSequence + slot < horizon;
+function isBelow({ page, position }: Found, horizon: number): boolean {
+  return page.firstSequence + position < horizon;
 }
 
 /**
@@ -314,16 +315,18 @@ function oldestTrackedHead(queue: QueueState): Found | undefined {
 function findReadyHead(queue: QueueState, sequence: number): Found | undefined {
   const page = queue.find(sequence);
   if (page === undefined) return undefined;
-  const slot = sequence - page.firstSequence;
-  return isReady(page, slot) && isGroupHead(queue, page, slot) ? { page, slot } : undefined;
+  const position = sequence - page.firstSequence;
+  return isReady(page, position) && isGroupHead(queue, page, position)
+    ? { page, position }
+    : undefined;
 }
 
-function isReady(page: QueuePage, slot: number): boolean {
-  const state = page.state(slot);
+function isReady(page: QueuePage, position: number): boolean {
+  const state = page.state(position);
   return state === STATE.fresh || state === STATE.redelivered;
 }
 
-/** Returns the first ready slot (fresh or redelivered) at or after `from`, or -1. */
+/** Returns the first ready position (fresh or redelivered) at or after `from`, or -1. */
 function readyFrom(page: QueuePage, from: number): number {
   if (page.groupedReady > 0) return scanReadyFrom(page, from);
   const fresh = page.freshCount > 0 ? page.nextReady(from, false) : -1;
@@ -332,20 +335,25 @@ function readyFrom(page: QueuePage, from: number): number {
   return Math.min(fresh, redelivered);
 }
 
-/** Like `readyFrom`, but scans the slots, because grouped messages of a standard queue are not in the ready bitmaps. */
+/**
+ * Like `readyFrom`, but scans the positions, because grouped messages of a standard queue are not in the ready bitmaps.
+ */
 function scanReadyFrom(page: QueuePage, from: number): number {
-  for (let slot = from; slot < page.used; slot++) if (isReady(page, slot)) return slot;
+  for (let position = from; position < page.used; position++)
+    if (isReady(page, position)) return position;
   return -1;
 }
 
 /** Whether the message is the first of its FIFO group. Always true in a standard queue. */
-function isGroupHead(queue: QueueState, page: QueuePage, slot: number): boolean {
+function isGroupHead(queue: QueueState, page: QueuePage, position: number): boolean {
   const { fifo } = queue;
-  return fifo === undefined || fifo.groups.first(page.group(slot)) === referenceTo(page, slot);
+  return (
+    fifo === undefined || fifo.groups.first(page.group(position)) === referenceTo(page, position)
+  );
 }
 
-function destinationOf(task: MoveTask, { page, slot }: Found): number {
-  return task.destination === 0 ? sourceOf(task, page, slot) : task.destination;
+function destinationOf(task: MoveTask, { page, position }: Found): number {
+  return task.destination === 0 ? sourceOf(task, page, position) : task.destination;
 }
 
 /** Whether the message's destination is in this Raft group and has reached its maximum length or is capped. */
@@ -358,44 +366,44 @@ function isDestinationFull(core: Core, task: MoveTask, message: Found): boolean 
 }
 
 /** Moves one message, puts it in the outbox or skips it. Returns the reason if the task must fail. */
-function moveOne(core: Core, task: MoveTask, { page, slot }: Found): MoveFailure | undefined {
-  const destination = destinationOf(task, { page, slot });
+function moveOne(core: Core, task: MoveTask, { page, position }: Found): MoveFailure | undefined {
+  const destination = destinationOf(task, { page, position });
   if (destination === 0) return "no-source";
   const here = core.queues.get(destination);
   const target = here?.sealedAtMs === undefined ? here : undefined;
   const mayBeRemote = core.group !== 0 || core.rules.hasDataGroups;
   // A destination of the wrong type is treated like a deleted one.
   if (target === undefined ? !mayBeRemote : !canTakeFrom(target, page.queue)) return "queue-gone";
-  const changesQueue = core.rules.importsMessages && destination !== sourceOf(task, page, slot);
-  const arrival = { job: page.job(slot), order: orderOf({ page, slot }), changesQueue };
+  const changesQueue = core.rules.importsMessages && destination !== sourceOf(task, page, position);
+  const arrival = { job: page.job(position), order: orderOf({ page, position }), changesQueue };
   if (target !== undefined && hasSlotConflict(core, target, arrival)) {
-    core.chain.number(page.firstSequence + slot);
-    skipMessage(task, page.firstSequence + slot);
+    core.chain.number(page.firstSequence + position);
+    skipMessage(task, page.firstSequence + position);
     return undefined;
   }
   core.touch(page.queue);
   core.touch(page);
   core.chain.mix(STEP.redrive);
   core.chain.number(page.queue.id);
-  core.chain.number(page.firstSequence + slot);
+  core.chain.number(page.firstSequence + position);
   core.chain.number(destination);
-  detach(core, page, slot);
-  markDestination(core, { page, slot }, changesQueue);
+  detach(core, page, position);
+  markDestination(core, { page, position }, changesQueue);
   if (target === undefined) {
-    putOutbox(core, { page, slot }, destination, "move");
+    putOutbox(core, { page, position }, destination, "move");
     return undefined;
   }
   task.moved += 1;
-  moveAsNew(core, { page, slot }, target);
+  moveAsNew(core, { page, position }, target);
   return undefined;
 }
 
 /** Moves a detached message to a queue of this Raft group, where it counts as newly enqueued and never received. */
-export function moveAsNew(core: Core, { page, slot }: Located, target: QueueState): void {
-  recordFinished(core, page, slot, "moved");
+export function moveAsNew(core: Core, { page, position }: Located, target: QueueState): void {
+  recordFinished(core, page, position, "moved");
   const enqueuedSecond = Math.floor(core.now / 1_000);
-  const origin = { ...originFor(page, slot), source: 0, enqueuedSecond, countOnArrival: 0 };
-  relocate(core, { page, slot }, target, { origin, firstReceived: 0, failure: "" });
+  const origin = { ...originFor(page, position), source: 0, enqueuedSecond, countOnArrival: 0 };
+  relocate(core, { page, position }, target, { origin, firstReceived: 0, failure: "" });
 }
 
 /** Whether a queue can take a message of another queue. */

@@ -21,10 +21,10 @@ export function skipMessage(task: MoveTask, sequence: number): void {
 }
 
 /** Lists a message that has returned from the outbox, if the task selects it. The caller must have touched the task. */
-export function rememberReturned(task: MoveTask, { page, slot }: Located): void {
-  const sequence = page.firstSequence + slot;
+export function rememberReturned(task: MoveTask, { page, position }: Located): void {
+  const sequence = page.firstSequence + position;
   if (page.queue.fifo !== undefined || sequence >= task.horizon) return;
-  if (task.filter !== undefined && sourceOf(task, page, slot) !== task.filter.source) return;
+  if (task.filter !== undefined && sourceOf(task, page, position) !== task.filter.source) return;
   const { returned } = skipsOf(task);
   const before = returned.findLastIndex((each) => each <= sequence);
   if (returned[before] !== sequence) returned.splice(before + 1, 0, sequence);
@@ -34,7 +34,7 @@ export function rememberReturned(task: MoveTask, { page, slot }: Located): void 
 export function nextReturned(queue: QueueState, { returned, end }: Skips): Located | undefined {
   for (let sequence = returned[0]; sequence !== undefined; sequence = returned[0]) {
     const message = locate(queue, sequence);
-    if (message !== undefined && isReady(message.page.state(message.slot)))
+    if (message !== undefined && isReady(message.page.state(message.position)))
       return sequence < end ? message : undefined;
     returned.shift();
   }

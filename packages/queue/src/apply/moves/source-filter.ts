@@ -16,10 +16,14 @@ export interface StepBudget {
 }
 
 /** Returns the queue that dead-lettered a message, or the queue whose subscription did, or else 0. */
-export function sourceOf({ subscribedQueues }: MoveTask, page: QueuePage, slot: number): number {
-  const source = page.sourceQueue(slot);
+export function sourceOf(
+  { subscribedQueues }: MoveTask,
+  page: QueuePage,
+  position: number,
+): number {
+  const source = page.sourceQueue(position);
   if (source !== 0) return source;
-  return subscribedQueues?.get(notificationRow(page, slot)?.subscription ?? 0) ?? 0;
+  return subscribedQueues?.get(notificationRow(page, position)?.subscription ?? 0) ?? 0;
 }
 
 /** Continues to take the messages of other sources out of the task's `toMove`. */
@@ -33,8 +37,8 @@ export function countSelected(
     queue,
     { from: filter.counted, end: task.horizon },
     budget,
-    (page, slot) => {
-      if (sourceOf(task, page, slot) !== filter.source && isReady(page.state(slot)))
+    (page, position) => {
+      if (sourceOf(task, page, position) !== filter.source && isReady(page.state(position)))
         task.toMove = Math.max(0, task.toMove - 1);
       return false;
     },
@@ -52,15 +56,17 @@ export function nextSelected(
   budget: StepBudget,
 ): Located | "blocked" | "out-of-steps" | undefined {
   countSelected(queue, task, filter, budget);
-  filter.next = scan(queue, { from: filter.next, end: task.horizon }, budget, (page, slot) => {
-    if (sourceOf(task, page, slot) !== filter.source) return false;
-    return queue.fifo === undefined ? isReady(page.state(slot)) : page.state(slot) !== STATE.outbox;
+  filter.next = scan(queue, { from: filter.next, end: task.horizon }, budget, (page, position) => {
+    if (sourceOf(task, page, position) !== filter.source) return false;
+    return queue.fifo === undefined
+      ? isReady(page.state(position))
+      : page.state(position) !== STATE.outbox;
   });
   const page = filter.next < task.horizon ? queue.find(filter.next) : undefined;
   if (page === undefined) return undefined;
   if (budget.left === 0) return "out-of-steps";
-  const slot = filter.next - page.firstSequence;
-  return isReady(page.state(slot)) ? { page, slot } : "blocked";
+  const position = filter.next - page.firstSequence;
+  return isReady(page.state(position)) ? { page, position } : "blocked";
 }
 
 /** Returns the sequence number of the stored message at which the scan stops or runs out of steps, or else `end`. */
@@ -68,15 +74,15 @@ function scan(
   { pages }: QueueState,
   { from, end }: { readonly from: number; readonly end: number },
   budget: StepBudget,
-  stopsAt: (page: QueuePage, slot: number) => boolean,
+  stopsAt: (page: QueuePage, position: number) => boolean,
 ): number {
-  for (let position = pages.positionAfter(from - 1); ; position++) {
-    const page = pages.at(position);
+  for (let index = pages.indexAfter(from - 1); ; index++) {
+    const page = pages.at(index);
     if (page === undefined || page.firstSequence >= end) return end;
-    const slots = Math.min(page.used, end - page.firstSequence);
-    for (let slot = Math.max(0, from - page.firstSequence); slot < slots; slot++) {
-      if (page.state(slot) === STATE.dead) continue;
-      if (budget.left === 0 || stopsAt(page, slot)) return page.firstSequence + slot;
+    const positions = Math.min(page.used, end - page.firstSequence);
+    for (let position = Math.max(0, from - page.firstSequence); position < positions; position++) {
+      if (page.state(position) === STATE.dead) continue;
+      if (budget.left === 0 || stopsAt(page, position)) return page.firstSequence + position;
       budget.left -= 1;
     }
   }

@@ -13,59 +13,59 @@ import { NO_REFERENCE, referenceTo } from "../../state/pages/page-pool.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 
 /** Assigns a detached message to the tenant with this key, creating the tenant if necessary. */
-export function joinTenant(core: Core, page: QueuePage, slot: number, key: Key): void {
+export function joinTenant(core: Core, page: QueuePage, position: number, key: Key): void {
   const { queue } = page;
   queue.fair ??= new FairState(core, queue.id);
   const { tenants } = queue.fair;
   // When all group numbers are in use, the message stays ungrouped: it is delivered but counts for no tenant.
   if (tenants.count >= FIFO_GROUPS_MAX && tenants.find(key) === 0) return;
-  page.setGroup(slot, tenants.open(key));
-  retainTenant(queue.fair, page, slot);
+  page.setGroup(position, tenants.open(key));
+  retainTenant(queue.fair, page, position);
 }
 
 /** Counts a message towards its tenant, which must exist. */
-export function retainTenant(fair: FairState, page: QueuePage, slot: number): void {
-  const tenant = page.group(slot);
+export function retainTenant(fair: FairState, page: QueuePage, position: number): void {
+  const tenant = page.group(position);
   if (fair.tenants.messageCount(tenant) === 0) fair.tenants.setWord(tenant, TOP, NO_REFERENCE);
   fair.tenants.retain(tenant);
 }
 
 /** Whether the message is in a standard queue and has a group. */
-export function isOfTenant(page: QueuePage, slot: number): boolean {
-  return page.queue.fair !== undefined && page.group(slot) > 0;
+export function isOfTenant(page: QueuePage, position: number): boolean {
+  return page.queue.fair !== undefined && page.group(position) > 0;
 }
 
 /** Whether the message is in a heap of `FairState` while it is ready, and not in its page's bitmaps. */
-export function isInReadyHeap(page: QueuePage, slot: number): boolean {
+export function isInReadyHeap(page: QueuePage, position: number): boolean {
   if (page.queue.fair === undefined) return false;
-  return page.group(slot) > 0 || priorityOf(page, slot) !== "normal";
+  return page.group(position) > 0 || priorityOf(page, position) !== "normal";
 }
 
 /** Returns the priority of a message. */
-export function priorityOf(page: QueuePage, slot: number): Priority {
-  return page.jobs?.options(slot)?.priority ?? "normal";
+export function priorityOf(page: QueuePage, position: number): Priority {
+  return page.jobs?.options(position)?.priority ?? "normal";
 }
 
 /** Adds the message to its tenant's ready heap. Its state must already be a ready state. */
-export function tenantReady(page: QueuePage, slot: number): void {
+export function tenantReady(page: QueuePage, position: number): void {
   page.groupedReady += 1;
-  if (page.state(slot) === STATE.redelivered) page.groupedRedelivered += 1;
+  if (page.state(position) === STATE.redelivered) page.groupedRedelivered += 1;
   page.queue.fair?.changeReady(
-    page.group(slot),
-    referenceTo(page, slot),
-    priorityOf(page, slot),
+    page.group(position),
+    referenceTo(page, position),
+    priorityOf(page, position),
     1,
   );
 }
 
 /** Removes the message from its tenant's ready heap. Its state must still be the ready state. */
-export function tenantNotReady(page: QueuePage, slot: number): void {
+export function tenantNotReady(page: QueuePage, position: number): void {
   page.groupedReady -= 1;
-  if (page.state(slot) === STATE.redelivered) page.groupedRedelivered -= 1;
+  if (page.state(position) === STATE.redelivered) page.groupedRedelivered -= 1;
   page.queue.fair?.changeReady(
-    page.group(slot),
-    referenceTo(page, slot),
-    priorityOf(page, slot),
+    page.group(position),
+    referenceTo(page, position),
+    priorityOf(page, position),
     -1,
   );
 }

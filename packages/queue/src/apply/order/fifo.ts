@@ -9,7 +9,12 @@ import type { Key } from "../../format/keys.ts";
 import type { Core } from "../../state/core.ts";
 import type { FifoState } from "../../state/order/fifo-state.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
-import { NO_REFERENCE, type PagePool, referenceTo, slotOf } from "../../state/pages/page-pool.ts";
+import {
+  NO_REFERENCE,
+  type PagePool,
+  positionOf,
+  referenceTo,
+} from "../../state/pages/page-pool.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 
 const FIFO_STATE = "the FIFO state of the queue";
@@ -17,37 +22,37 @@ const FIFO_STATE = "the FIFO state of the queue";
 const ROUND_SCAN_MAX = 1_000;
 
 /** Appends a detached message to the group with this key, creating the group if necessary. */
-export function joinGroup(pool: PagePool, page: QueuePage, slot: number, key: Key): void {
+export function joinGroup(pool: PagePool, page: QueuePage, position: number, key: Key): void {
   const fifo = must(page.queue.fifo, FIFO_STATE);
   const group = fifo.groups.open(key);
-  page.setGroup(slot, group);
-  linkLast(pool, fifo, page, slot);
+  page.setGroup(position, group);
+  linkLast(pool, fifo, page, position);
 }
 
 /** Links a message to the end of its group's chain and counts it. */
-export function linkLast(pool: PagePool, fifo: FifoState, page: QueuePage, slot: number): void {
+export function linkLast(pool: PagePool, fifo: FifoState, page: QueuePage, position: number): void {
   const { groups } = fifo;
-  const group = page.group(slot);
-  const reference = referenceTo(page, slot);
+  const group = page.group(position);
+  const reference = referenceTo(page, position);
   const last = groups.last(group);
-  page.setLinks(slot, last, NO_REFERENCE);
+  page.setLinks(position, last, NO_REFERENCE);
   if (last === NO_REFERENCE) groups.setFirst(group, reference);
-  else pool.pageOf(last).setNext(slotOf(last), reference);
+  else pool.pageOf(last).setNext(positionOf(last), reference);
   groups.setLast(group, reference);
   groups.retain(group);
 }
 
 /** Removes a message from its group's chain. It still counts towards the group. */
-export function unlink(core: Core, page: QueuePage, slot: number): void {
+export function unlink(core: Core, page: QueuePage, position: number): void {
   const fifo = must(page.queue.fifo, FIFO_STATE);
   const { groups } = fifo;
-  const group = page.group(slot);
-  const next = page.next(slot);
-  const previous = page.previous(slot);
+  const group = page.group(position);
+  const next = page.next(position);
+  const previous = page.previous(position);
   if (next === NO_REFERENCE) groups.setLast(group, previous);
-  else core.pool.pageOf(next).setPrevious(slotOf(next), previous);
+  else core.pool.pageOf(next).setPrevious(positionOf(next), previous);
   if (previous !== NO_REFERENCE) {
-    core.pool.pageOf(previous).setNext(slotOf(previous), next);
+    core.pool.pageOf(previous).setNext(positionOf(previous), next);
     return;
   }
   groups.setFirst(group, next);
@@ -55,10 +60,10 @@ export function unlink(core: Core, page: QueuePage, slot: number): void {
 }
 
 /** Removes a message from its group for deletion. An outbox message is already unlinked. */
-export function leaveGroup(core: Core, page: QueuePage, slot: number): void {
+export function leaveGroup(core: Core, page: QueuePage, position: number): void {
   const fifo = must(page.queue.fifo, FIFO_STATE);
-  const group = page.group(slot);
-  if (page.state(slot) !== STATE.outbox) unlink(core, page, slot);
+  const group = page.group(position);
+  if (page.state(position) !== STATE.outbox) unlink(core, page, position);
   fifo.groups.release(group);
 }
 
@@ -69,15 +74,15 @@ export function leaveGroup(core: Core, page: QueuePage, slot: number): void {
 export function rejoinGroup(
   core: Core,
   page: QueuePage,
-  slot: number,
+  position: number,
   returned: Map<number, number>,
 ): void {
   const fifo = page.queue.fifo;
   if (fifo === undefined) return;
-  const reference = referenceTo(page, slot);
+  const reference = referenceTo(page, position);
   const { groups } = fifo;
-  const group = page.group(slot);
-  const sequence = page.firstSequence + slot;
+  const group = page.group(position);
+  const sequence = page.firstSequence + position;
   let previous = returned.get(group) ?? NO_REFERENCE;
   returned.set(group, reference);
   if (previous !== NO_REFERENCE && !isBefore(core.pool, previous, sequence))
@@ -87,11 +92,11 @@ export function rejoinGroup(
     previous = next;
     next = nextOf(core.pool, next);
   }
-  page.setLinks(slot, previous, next);
+  page.setLinks(position, previous, next);
   if (next === NO_REFERENCE) groups.setLast(group, reference);
-  else core.pool.pageOf(next).setPrevious(slotOf(next), reference);
+  else core.pool.pageOf(next).setPrevious(positionOf(next), reference);
   if (previous !== NO_REFERENCE) {
-    core.pool.pageOf(previous).setNext(slotOf(previous), reference);
+    core.pool.pageOf(previous).setNext(positionOf(previous), reference);
     return;
   }
   // The new head is still detached, so the group must leave the round if the previous head was ready.
@@ -100,27 +105,27 @@ export function rejoinGroup(
 }
 
 function nextOf(pool: PagePool, reference: number): number {
-  return pool.pageOf(reference).next(slotOf(reference));
+  return pool.pageOf(reference).next(positionOf(reference));
 }
 
 function isBefore(pool: PagePool, reference: number, sequence: number): boolean {
-  return pool.pageOf(reference).firstSequence + slotOf(reference) < sequence;
+  return pool.pageOf(reference).firstSequence + positionOf(reference) < sequence;
 }
 
 /** Updates the round after the message became ready. */
-export function groupReady(core: Core, page: QueuePage, slot: number): void {
+export function groupReady(core: Core, page: QueuePage, position: number): void {
   const fifo = must(page.queue.fifo, FIFO_STATE);
-  const group = page.group(slot);
-  if (fifo.groups.first(group) === referenceTo(page, slot))
+  const group = page.group(position);
+  if (fifo.groups.first(group) === referenceTo(page, position))
     joinRoundIfReady(core, page.queue, group);
 }
 
 /** Updates the round after the message was detached from its state. */
-export function groupDetached(page: QueuePage, slot: number): void {
+export function groupDetached(page: QueuePage, position: number): void {
   const fifo = must(page.queue.fifo, FIFO_STATE);
-  page.setState(slot, STATE.dead);
-  const group = page.group(slot);
-  const isFirst = fifo.groups.first(group) === referenceTo(page, slot);
+  page.setState(position, STATE.dead);
+  const group = page.group(position);
+  const isFirst = fifo.groups.first(group) === referenceTo(page, position);
   if (isFirst && fifo.groups.ticket(group) > 0) fifo.groups.leaveRound(group);
   else if (isFirst) fifo.groups.setParkedUntil(group, 0);
 }
@@ -139,7 +144,7 @@ export function refreshReadyHeads(
   const sequences: number[] = [];
   for (let group = groups.roundFirst; group !== 0; group = groups.nextInRound(group)) {
     const first = groups.first(group);
-    sequences.push(pool.pageOf(first).firstSequence + slotOf(first));
+    sequences.push(pool.pageOf(first).firstSequence + positionOf(first));
   }
   readyHeads.rebuild(sequences, end);
 }
@@ -147,7 +152,7 @@ export function refreshReadyHeads(
 /** Whether the group has a head, and that head is ready. */
 export function hasReadyHead(pool: PagePool, { groups }: FifoState, group: number): boolean {
   const first = groups.first(group);
-  const state = first === NO_REFERENCE ? STATE.dead : pool.pageOf(first).state(slotOf(first));
+  const state = first === NO_REFERENCE ? STATE.dead : pool.pageOf(first).state(positionOf(first));
   return state === STATE.fresh || state === STATE.redelivered;
 }
 
@@ -157,7 +162,7 @@ export function joinRoundIfReady(core: Core, queue: QueueState, group: number): 
   const { groups } = fifo;
   if (!hasReadyHead(core.pool, fifo, group) || groups.ticket(group) > 0) return;
   const first = groups.first(group);
-  fifo.readyHeads.add(core.pool.pageOf(first).firstSequence + slotOf(first));
+  fifo.readyHeads.add(core.pool.pageOf(first).firstSequence + positionOf(first));
   groups.joinRound(group, fifo.nextTicket);
   fifo.nextTicket += 1;
   core.wake(queue);

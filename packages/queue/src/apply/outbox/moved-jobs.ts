@@ -34,13 +34,20 @@ export function suspendedJob(core: Core, job: Job | undefined): Job | undefined 
 }
 
 /** Records whether a move task takes a detached message of a slot to a queue in which it has not been. */
-export function markDestination(core: Core, { page, slot }: Located, changesQueue: boolean): void {
-  const job = page.job(slot);
+export function markDestination(
+  core: Core,
+  { page, position }: Located,
+  changesQueue: boolean,
+): void {
+  const job = page.job(position);
   const moved = suspendedJob(core, job)?.movedSlot;
   if (job === undefined || moved === undefined) return;
   const { changesQueue: before = false, ...unmarked } = moved;
   if (before === changesQueue) return;
-  page.setJob(slot, { ...job, movedSlot: changesQueue ? { changesQueue, ...unmarked } : unmarked });
+  page.setJob(position, {
+    ...job,
+    movedSlot: changesQueue ? { changesQueue, ...unmarked } : unmarked,
+  });
 }
 
 /**
@@ -48,10 +55,10 @@ export function markDestination(core: Core, { page, slot }: Located, changesQueu
  * would. If that slot has a newer message, it ends as replaced instead.
  */
 export function resumeJob(core: Core, message: Located): void {
-  const { page, slot } = message;
-  const job = page.job(slot);
-  if (job === undefined || !hasSuspendedOptions(job) || page.sourceQueue(slot) !== 0) {
-    putReady(core, page, slot);
+  const { page, position } = message;
+  const job = page.job(position);
+  if (job === undefined || !hasSuspendedOptions(job) || page.sourceQueue(position) !== 0) {
+    putReady(core, page, position);
     return;
   }
   const { movedSlot } = job;
@@ -63,10 +70,10 @@ export function resumeJob(core: Core, message: Located): void {
   if (competes && isSuperseded(message, movedSlot)) {
     countEvent(page.queue, "replaced");
     // Only the history sees the slot. The message does not join it, so it must not leave it either.
-    if (core.rules.recordsSupersededSlot) page.setJob(slot, { ...job, slot: movedSlot.name });
+    if (core.rules.recordsSupersededSlot) page.setJob(position, { ...job, slot: movedSlot.name });
     storeResult(core, message, "cancelled");
-    page.setJob(slot, job);
-    deleteMessage(core, page, slot);
+    page.setJob(position, job);
+    deleteMessage(core, page, position);
     return;
   }
   const name = competes && canJoin(message, movedSlot) ? movedSlot.name : "";
@@ -75,7 +82,7 @@ export function resumeJob(core: Core, message: Located): void {
     countEvent(page.queue, "replaced");
     removeWaiting(core, waiting);
   }
-  detachJob(core, page, slot);
+  detachJob(core, page, position);
   const inSlot = name !== "" && { slot: name, firstSentAt: core.now, dueAt: core.now };
   enqueue(
     core,
@@ -102,8 +109,8 @@ function isSuperseded(message: Located, { name, leftAtMs, changesQueue }: MovedS
   const other = newestInSlot(message.page.queue, name);
   if (other === undefined) return false;
   // Only a message that returns from its own outbox can meet a unique one here, and it has nowhere else to stay.
-  if (violatesUniqueness(message.page.queue, message.page.job(message.slot))) return true;
-  const moved = other.page.job(other.slot)?.movedSlot;
+  if (violatesUniqueness(message.page.queue, message.page.job(message.position))) return true;
+  const moved = other.page.job(other.position)?.movedSlot;
   const [ours, theirs] = [orderOf(message), orderOf(other)];
   if (ours.source === theirs.source && (changesQueue || moved !== undefined))
     return theirs.sequence > ours.sequence;
@@ -115,11 +122,13 @@ function isSuperseded(message: Located, { name, leftAtMs, changesQueue }: MovedS
  * Only a message that returns from its own queue's outbox can fail this. It must not bring back a slot that has left a
  * sealed partition, and it cannot wait for a message at a later position.
  */
-function canJoin({ page, slot }: Located, { name }: MovedSlot): boolean {
+function canJoin({ page, position }: Located, { name }: MovedSlot): boolean {
   const { queue } = page;
   const [first] = queue.jobs?.slots.get(name) ?? [];
   if (first === undefined)
-    return queue.sealedAtMs === undefined || (queue.keepsGroups && page.group(slot) > 0);
+    return queue.sealedAtMs === undefined || (queue.keepsGroups && page.group(position) > 0);
   const other = locate(queue, first);
-  return first < page.firstSequence + slot || other?.page.state(other.slot) !== STATE.leased;
+  return (
+    first < page.firstSequence + position || other?.page.state(other.position) !== STATE.leased
+  );
 }

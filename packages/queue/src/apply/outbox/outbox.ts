@@ -29,32 +29,32 @@ export type Returned = Map<number, Map<number, number>>;
 /** Appends a detached message to its queue's outbox. The caller must have touched the page and the queue. */
 export function putOutbox(
   core: Core,
-  { page, slot }: Located,
+  { page, position }: Located,
   target: number,
   purpose: Purpose,
 ): void {
   const { queue } = page;
-  const job = suspendedJob(core, page.job(slot));
-  releaseJob(core, page, slot);
-  if (job !== undefined) attachJob(core, page, slot, job);
-  if (queue.fifo !== undefined) unlink(core, page, slot);
-  page.setVisibleAt(slot, core.now);
-  countFlow(core.flowTallies, queue, target, sizeOfClass(page.sizeClass(slot)));
-  enterLane(core, { page, slot }, target, PURPOSES.indexOf(purpose) * 2);
+  const job = suspendedJob(core, page.job(position));
+  releaseJob(core, page, position);
+  if (job !== undefined) attachJob(core, page, position, job);
+  if (queue.fifo !== undefined) unlink(core, page, position);
+  page.setVisibleAt(position, core.now);
+  countFlow(core.flowTallies, queue, target, sizeOfClass(page.sizeClass(position)));
+  enterLane(core, { page, position }, target, PURPOSES.indexOf(purpose) * 2);
 }
 
 /** Gives a message that is in no index the next outbox number and a tag, and appends it to the lane to `target`. */
 export function enterLane(core: Core, message: Located, target: number, tag: number): void {
-  const { page, slot } = message;
+  const { page, position } = message;
   const { queue } = page;
   entering.token = queue.nextOutboxNumber;
-  entering.count = page.receiveCount(slot);
-  entering.firstReceived = entering.count === 0 ? 0 : page.firstReceived(slot);
+  entering.count = page.receiveCount(position);
+  entering.firstReceived = entering.count === 0 ? 0 : page.firstReceived(position);
   core.pool.ensureLeasePlane(page);
-  page.setState(slot, STATE.outbox);
-  page.setLease(slot, entering);
-  setMarks(page, slot, 0);
-  page.setTarget(slot, tag, target);
+  page.setState(position, STATE.outbox);
+  page.setLease(position, entering);
+  setMarks(page, position, 0);
+  page.setTarget(position, tag, target);
   queue.nextOutboxNumber += 1;
   queue.outbox += 1;
   linkToLane(core, message);
@@ -62,9 +62,9 @@ export function enterLane(core: Core, message: Located, target: number, tag: num
 
 /** Appends an outbox message to its lane, and opens the lane if necessary. */
 export function linkToLane(core: Core, message: Located): void {
-  const { page, slot } = message;
+  const { page, position } = message;
   const { queue } = page;
-  const target = page.targetQueue(slot);
+  const target = page.targetQueue(position);
   queue.lanes ??= new Map();
   let lane = queue.lanes.get(target);
   if (lane === undefined) {
@@ -73,11 +73,11 @@ export function linkToLane(core: Core, message: Located): void {
     core.transfers.lanes.add(lane);
     core.transfers.changes += 1;
   }
-  lane.push(page.firstSequence + slot);
-  if (queue.topic !== undefined) lane.copyBytes += sizeOfClass(page.sizeClass(slot));
+  lane.push(page.firstSequence + position);
+  if (queue.topic !== undefined) lane.copyBytes += sizeOfClass(page.sizeClass(position));
   else if (purposeOf(message) === "move") {
     lane.moves ??= new Set();
-    lane.moves.add(page.firstSequence + slot);
+    lane.moves.add(page.firstSequence + position);
     queue.outboxMoves += 1;
   }
 }
@@ -85,22 +85,27 @@ export function linkToLane(core: Core, message: Located): void {
 /** Deletes an outbox message. */
 export function deleteFromOutbox(core: Core, message: Located): void {
   leaveOutbox(core, message);
-  deleteMessage(core, message.page, message.slot);
+  deleteMessage(core, message.page, message.position);
 }
 
 /** Makes an outbox message ready again, at its original position in the queue. */
 export function returnToQueue(core: Core, message: Located, returned: Returned): void {
-  const { page, slot } = message;
+  const { page, position } = message;
   rewindTask(core, message);
   leaveOutbox(core, message);
-  const count = page.receiveCount(slot);
-  page.setLease(slot, { token: 0, leaseMs: 0, firstReceived: page.firstReceived(slot), count });
-  if (count === 0) page.clearFlag(slot, FLAG_LEASE);
-  if (core.rules.returnKeepsAge) page.setVisibleAt(slot, 0);
-  page.setState(slot, STATE.dead);
+  const count = page.receiveCount(position);
+  page.setLease(position, {
+    token: 0,
+    leaseMs: 0,
+    firstReceived: page.firstReceived(position),
+    count,
+  });
+  if (count === 0) page.clearFlag(position, FLAG_LEASE);
+  if (core.rules.returnKeepsAge) page.setVisibleAt(position, 0);
+  page.setState(position, STATE.dead);
   const ofQueue = returned.get(page.queue.id) ?? new Map<number, number>();
   returned.set(page.queue.id, ofQueue);
-  rejoinGroup(core, page, slot, ofQueue);
+  rejoinGroup(core, page, position, ofQueue);
   markDestination(core, message, false);
   resumeJob(core, message);
 }
@@ -116,7 +121,7 @@ export function returnWaitingMoves(core: Core, queue: QueueState): void {
     lane.moveToFront(moves.map((message) => positionIn(lane, message)));
   }
   // The order of the lanes differs between replicas, so sort by outbox number.
-  waiting.sort((a, b) => a.page.token(a.slot) - b.page.token(b.slot));
+  waiting.sort((a, b) => a.page.token(a.position) - b.page.token(b.position));
   const returned: Returned = new Map();
   for (const message of waiting) returnToQueue(core, message, returned);
 }
@@ -129,15 +134,15 @@ export function closeLane(core: Core, queue: QueueState, lane: OutboxLane): void
 }
 
 function leaveOutbox(core: Core, message: Located): void {
-  const { page, slot } = message;
+  const { page, position } = message;
   const { queue } = page;
-  const sequence = page.firstSequence + slot;
+  const sequence = page.firstSequence + position;
   core.touch(queue);
   core.touch(page);
   core.chain.mix(STEP.leaveOutbox);
   core.chain.number(queue.id);
   core.chain.number(sequence);
-  const lane = must(queue.lanes?.get(page.targetQueue(slot)), "a lane for an outbox message");
+  const lane = must(queue.lanes?.get(page.targetQueue(position)), "a lane for an outbox message");
   lane.remove(sequence);
   queue.outbox -= 1;
   if (lane.moves?.delete(sequence) === true) queue.outboxMoves -= 1;
@@ -146,7 +151,7 @@ function leaveOutbox(core: Core, message: Located): void {
 
 /** Makes the queue's task find a message again that is about to return from the outbox. */
 function rewindTask(core: Core, message: Located): void {
-  const { page, slot } = message;
+  const { page, position } = message;
   const tasks = core.moves.of(page.queue.id);
   const task = tasks?.running;
   if (tasks === undefined || task === undefined) return;
@@ -154,5 +159,5 @@ function rewindTask(core: Core, message: Located): void {
   const isListed = core.rules.importsMessages && purposeOf(message) === "move";
   if (isListed || filter !== undefined) core.moves.touch(tasks);
   if (isListed) rememberReturned(task, message);
-  if (filter !== undefined) filter.next = Math.min(filter.next, page.firstSequence + slot);
+  if (filter !== undefined) filter.next = Math.min(filter.next, page.firstSequence + position);
 }

@@ -66,8 +66,8 @@ export function groupsToHold(queue: QueueState, command: Uint8Array): GroupSelec
   for (const { sequence, holdGroupMs } of readReleaseJobs(fieldsOf(command))) {
     if (holdGroupMs === 0) continue;
     const found = locate(queue, sequence);
-    if (found === undefined || found.page.state(found.slot) === STATE.dead) return "all";
-    const group = found.page.group(found.slot);
+    if (found === undefined || found.page.state(found.position) === STATE.dead) return "all";
+    const group = found.page.group(found.position);
     if (group > 0 && queue.fair !== undefined)
       groups.push(keyText(queue.fair.tenants.keyOf(group)));
   }

@@ -29,10 +29,10 @@ function setUp(...deadlines: readonly number[]) {
   core.pool.free(before);
   const page = openPage(core, queue, 1, 1);
   for (const until of [...deadlines, 0]) {
-    const slot = appendMessage(core, page, { entry: 1, offset: 1, sizeClass: 1 });
-    joinGroup(core.pool, page, slot, new Uint32Array([slot, 0, 0, 1]));
-    if (until > 0) putDelayed(core, page, slot, until);
-    else putReady(core, page, slot);
+    const position = appendMessage(core, page, { entry: 1, offset: 1, sizeClass: 1 });
+    joinGroup(core.pool, page, position, new Uint32Array([position, 0, 0, 1]));
+    if (until > 0) putDelayed(core, page, position, until);
+    else putReady(core, page, position);
   }
   core.units.begin(undefined, new HeaderUnit(core));
   core.units.next(Number.POSITIVE_INFINITY);
@@ -45,7 +45,7 @@ describe("changeDelays", () => {
     const { core, queue, page } = setUp(5_000, 9_000, 7_000);
     // The last message was released with a delay, which it keeps.
     page.setLease(2, { token: 1, leaseMs: 1, firstReceived: 1, count: 1 });
-    const deadlines = (): number[] => [0, 1, 2].map((slot) => page.visibleAt(slot));
+    const deadlines = (): number[] => [0, 1, 2].map((position) => page.visibleAt(position));
     changeDelays(core, queue, 3_000);
     expect(deadlines()).toEqual([8_000, 12_000, 7_000]);
     expect(core.deadlines.dueAt).toBe(7_000);

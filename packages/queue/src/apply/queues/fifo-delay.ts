@@ -40,16 +40,16 @@ export function continueDelayChanges(core: Core): void {
 }
 
 /** Whether an unfinished change will still shift the message's due time. */
-export function awaitsDelayChange(page: QueuePage, slot: number): boolean {
+export function awaitsDelayChange(page: QueuePage, position: number): boolean {
   const changes = page.queue.delayChanges;
-  if (changes === undefined || !hasInitialDelay(page, slot)) return false;
-  for (const change of changes) if (covers(change, page.firstSequence + slot)) return true;
+  if (changes === undefined || !hasInitialDelay(page, position)) return false;
+  for (const change of changes) if (covers(change, page.firstSequence + position)) return true;
   return false;
 }
 
 /** Keeps the unfinished changes from shifting a message that has just been rescheduled in a touched queue. */
-export function exemptFromDelayChanges(core: Core, page: QueuePage, slot: number): void {
-  const sequence = page.firstSequence + slot;
+export function exemptFromDelayChanges(core: Core, page: QueuePage, position: number): void {
+  const sequence = page.firstSequence + position;
   let count = 0;
   for (const change of page.queue.delayChanges ?? []) {
     if (covers(change, sequence)) change.exempt.add(sequence);
@@ -71,9 +71,9 @@ function advance(core: Core, queue: QueueState, budget: { shifts: number }): voi
   if (newest === undefined || budget.shifts <= 0) return;
   core.touch(queue);
   let next = newest.from;
-  let position = queue.pages.positionAfter(next - 1);
+  let index = queue.pages.indexAfter(next - 1);
   while (budget.shifts > 0 && next < newest.below) {
-    const page = queue.pages.at(position++);
+    const page = queue.pages.at(index++);
     next = page === undefined ? newest.below : page.firstSequence + page.used;
     budget.shifts -= page === undefined ? 1 : shiftPage(core, page, changes);
   }
@@ -85,25 +85,25 @@ function advance(core: Core, queue: QueueState, budget: { shifts: number }): voi
 /** Applies the changes to the messages of one page, and returns the number of steps that this took. */
 function shiftPage(core: Core, page: QueuePage, changes: readonly DelayChange[]): number {
   if (core.deadlines.countIn(page) === 0) return 1;
-  for (let slot = 0; slot < page.used; slot++) {
-    if (!awaitsDelayChange(page, slot)) continue;
-    let time = page.visibleAt(slot);
+  for (let position = 0; position < page.used; position++) {
+    if (!awaitsDelayChange(page, position)) continue;
+    let time = page.visibleAt(position);
     for (const change of changes) {
-      if (covers(change, page.firstSequence + slot))
+      if (covers(change, page.firstSequence + position))
         time = Math.max(change.atMs, time + change.changeMs);
     }
     core.touch(page);
-    detach(core, page, slot);
-    startTimeToLive(core, { page, slot }, time);
-    putDelayed(core, page, slot, time);
+    detach(core, page, position);
+    startTimeToLive(core, { page, position }, time);
+    putDelayed(core, page, position, time);
   }
   return page.used;
 }
 
 /** A message that was released with a delay, or postponed, keeps that delay. */
-function hasInitialDelay(page: QueuePage, slot: number): boolean {
-  if (page.state(slot) !== STATE.delayed || page.receivesHere(slot) > 0) return false;
-  return (page.flags(slot) & FLAG_BACKOFF) === 0;
+function hasInitialDelay(page: QueuePage, position: number): boolean {
+  if (page.state(position) !== STATE.delayed || page.receivesHere(position) > 0) return false;
+  return (page.flags(position) & FLAG_BACKOFF) === 0;
 }
 
 function covers({ from, below, exempt }: DelayChange, sequence: number): boolean {

@@ -3,8 +3,8 @@
  * messages have already left the queue as far as users can tell, so they are *survivors*. A message of a move task
  * still counts as the queue's own, and is removed.
  *
- * A survivor keeps its slot and its position in its lane, so shipments in flight are not affected. The work is
- * proportional to the number of pages that hold a survivor. All other pages are left to the incremental sweep.
+ * A survivor keeps its position in its page and its place in its lane, so shipments in flight are not affected. The
+ * work is proportional to the number of pages that hold a survivor. All other pages are left to the incremental sweep.
  */
 
 import { must } from "@kqueuey/base";
@@ -55,7 +55,8 @@ function removeMoves(queue: QueueState, lane: OutboxLane): void {
 
 function hasSurvivor(core: Core, page: QueuePage): boolean {
   if (countInOutbox(core, page) === 0) return false;
-  for (let slot = 0; slot < page.used; slot++) if (survives(page, slot)) return true;
+  for (let position = 0; position < page.used; position++)
+    if (survives(page, position)) return true;
   return false;
 }
 
@@ -77,7 +78,7 @@ export function keepSurvivors(
   page.groupedReady = 0;
   page.groupedRedelivered = 0;
   const { queue } = page;
-  purgeRows(core, page, new Set(Array.from(running.keys(), (slot) => page.row(slot))));
+  purgeRows(core, page, new Set(Array.from(running.keys(), (position) => page.row(position))));
   if (page.jobs !== undefined || queue.failures.size + queue.countsInTable.size > 0)
     purgeDetails(core, page);
   if (formerGroups !== undefined) rejoinGroups(core, page, formerGroups);
@@ -89,9 +90,9 @@ export function keepSurvivors(
 }
 
 /** A follow-up message that a queue sends to itself is purged, as it would have been after its arrival. */
-function survives(page: QueuePage, slot: number): boolean {
-  if (page.state(slot) !== STATE.outbox || isMoveTag(page.leaseMs(slot))) return false;
-  return page.targetQueue(slot) !== page.queue.publicId;
+function survives(page: QueuePage, position: number): boolean {
+  if (page.state(position) !== STATE.outbox || isMoveTag(page.leaseMs(position))) return false;
+  return page.targetQueue(position) !== page.queue.publicId;
 }
 
 /** Marks the survivors and deletes the other messages. It may visit millions, so it reads the planes directly. */
@@ -141,31 +142,32 @@ function purgeDetails(core: Core, page: QueuePage): void {
   queue.jobRecordBytes += jobs?.bytes ?? 0;
   // No time to live runs in the outbox, and `restoreAsCancelled` attaches the records of running jobs again.
   if (jobs !== undefined) jobs.expiries = undefined;
-  for (let slot = 0; slot < page.used; slot++) {
-    const job = jobs?.options(slot);
-    if (page.state(slot) === STATE.outbox) {
+  for (let position = 0; position < page.used; position++) {
+    const job = jobs?.options(position);
+    if (page.state(position) === STATE.outbox) {
       if (job !== undefined) countJob(core, queue, job);
       continue;
     }
-    if (job !== undefined) page.setJob(slot, undefined);
-    if (page.state(slot) === STATE.leased) continue;
-    if ((page.flags(slot) & FLAG_FAILED) !== 0) queue.failures.delete(page.firstSequence + slot);
-    if (queue.countsInTable.size > 0) queue.countsInTable.delete(page.firstSequence + slot);
+    if (job !== undefined) page.setJob(position, undefined);
+    if (page.state(position) === STATE.leased) continue;
+    if ((page.flags(position) & FLAG_FAILED) !== 0)
+      queue.failures.delete(page.firstSequence + position);
+    if (queue.countsInTable.size > 0) queue.countsInTable.delete(page.firstSequence + position);
   }
 }
 
 /** Adds the remaining messages to the queue's new table of message groups. */
 function rejoinGroups(core: Core, page: QueuePage, formerGroups: GroupTable): void {
   const { queue } = page;
-  for (let slot = 0; slot < page.used; slot++) {
-    const former = page.state(slot) === STATE.dead ? 0 : page.group(slot);
+  for (let position = 0; position < page.used; position++) {
+    const former = page.state(position) === STATE.dead ? 0 : page.group(position);
     if (former === 0) continue;
     const group = formerGroups.copyTo(queue.groups ?? addTenants(core, queue), former);
-    page.setGroup(slot, group);
-    if (queue.fifo !== undefined && page.state(slot) === STATE.leased)
-      linkLast(core.pool, queue.fifo, page, slot);
+    page.setGroup(position, group);
+    if (queue.fifo !== undefined && page.state(position) === STATE.leased)
+      linkLast(core.pool, queue.fifo, page, position);
     else if (queue.fair === undefined) queue.groups?.retain(group);
-    else retainTenant(queue.fair, page, slot);
+    else retainTenant(queue.fair, page, position);
   }
 }
 

@@ -56,24 +56,25 @@ export function closeAllowance({ budget }: Core, allowance: Allowance): boolean 
  * Leases a ready message under the queue's next fencing token. If `leaseMs` is 0, the message is left without a state,
  * and the caller must requeue it.
  */
-export function grant(core: Core, page: QueuePage, slot: number, leaseMs: number): void {
+export function grant(core: Core, page: QueuePage, position: number, leaseMs: number): void {
   core.touch(page);
   core.pool.ensureLeasePlane(page);
-  detach(core, page, slot);
+  detach(core, page, position);
   const queue = page.queue;
   const token = queue.nextToken;
   assert(token < ID_END - 1, "the queue has run out of fencing tokens");
   queue.nextToken = token + 1;
-  const before = page.receiveCount(slot);
-  const firstReceived = before > 0 ? page.firstReceived(slot) : core.wall;
-  page.setLease(slot, { token, leaseMs, firstReceived, count: before + 1 });
-  core.chain.mix(page.firstSequence + slot);
+  const before = page.receiveCount(position);
+  const firstReceived = before > 0 ? page.firstReceived(position) : core.wall;
+  page.setLease(position, { token, leaseMs, firstReceived, count: before + 1 });
+  core.chain.mix(page.firstSequence + position);
   // The history may have been turned off, and the previous receiver would then be left in place.
-  if (page.receivers !== undefined) page.receivers[page.row(slot)] = undefined;
-  if (queue.jobs !== undefined && page.group(slot) > 0) chargeGroup(core, queue, page.group(slot));
-  if (leaseMs > 0) putLeased(core, page, slot, core.now + leaseMs);
-  else page.setVisibleAt(slot, core.now);
-  if (queue.jobs !== undefined) parkEarly(core, queue, page.group(slot));
+  if (page.receivers !== undefined) page.receivers[page.row(position)] = undefined;
+  if (queue.jobs !== undefined && page.group(position) > 0)
+    chargeGroup(core, queue, page.group(position));
+  if (leaseMs > 0) putLeased(core, page, position, core.now + leaseMs);
+  else page.setVisibleAt(position, core.now);
+  if (queue.jobs !== undefined) parkEarly(core, queue, page.group(position));
 }
 
 /**
@@ -85,29 +86,29 @@ export function takeReady(
   call: Call,
   of: {
     readonly page: QueuePage;
-    readonly slot: number;
+    readonly position: number;
     readonly redelivered: boolean;
     readonly allowance: Allowance;
   },
 ): boolean {
-  const { page, slot, allowance } = of;
-  if (of.redelivered && isExhausted(core, page, slot)) {
+  const { page, position, allowance } = of;
+  if (of.redelivered && isExhausted(core, page, position)) {
     if (allowance.moves === 0) return false;
     allowance.moves -= 1;
     core.touch(page);
-    detach(core, page, slot);
-    moveToDeadLetterQueue(core, page, slot);
+    detach(core, page, position);
+    moveToDeadLetterQueue(core, page, position);
     return true;
   }
-  if (page.jobs !== undefined && hasExpired(core, page, slot))
-    return removeExpired(core, page, slot, allowance);
-  const bytes = sizeOfClass(page.sizeClass(slot));
+  if (page.jobs !== undefined && hasExpired(core, page, position))
+    return removeExpired(core, page, position, allowance);
+  const bytes = sizeOfClass(page.sizeClass(position));
   if (allowance.messages === 0) return false;
   if (bytes > allowance.bytes && call.leased.count > 0) return false;
   allowance.messages -= 1;
   allowance.bytes -= bytes;
-  grant(core, page, slot, allowance.leaseMs);
-  call.leased.add(page, slot);
+  grant(core, page, position, allowance.leaseMs);
+  call.leased.add(page, position);
   return true;
 }
 
@@ -118,18 +119,18 @@ export function takeReady(
 export function removeExpired(
   core: Core,
   page: QueuePage,
-  slot: number,
+  position: number,
   allowance: Allowance,
 ): boolean {
   if (allowance.moves === 0) return false;
   allowance.moves -= 1;
   core.touch(page);
-  detach(core, page, slot);
-  expireMessage(core, page, slot);
+  detach(core, page, position);
+  expireMessage(core, page, position);
   return true;
 }
 
 /** Whether `token` is the message's current fencing token, even if the lease has expired. */
-export function hasToken(page: QueuePage, slot: number, token: number): boolean {
-  return (page.flags(slot) & FLAG_LEASE) !== 0 && token > 0 && page.token(slot) === token;
+export function hasToken(page: QueuePage, position: number, token: number): boolean {
+  return (page.flags(position) & FLAG_LEASE) !== 0 && token > 0 && page.token(position) === token;
 }

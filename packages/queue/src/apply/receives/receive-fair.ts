@@ -12,7 +12,7 @@ import type { Core } from "../../state/core.ts";
 import type { FairState } from "../../state/order/fair-state.ts";
 import type { ReadyLevel } from "../../state/order/ready-level.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
-import { NO_REFERENCE, referenceTo, slotOf } from "../../state/pages/page-pool.ts";
+import { NO_REFERENCE, positionOf, referenceTo } from "../../state/pages/page-pool.ts";
 import type { QueueState } from "../../state/queue.ts";
 import type { Call } from "../call.ts";
 import { limitsGroups } from "../limits/delivery-limits.ts";
@@ -44,9 +44,9 @@ export function chooseFairly(core: Core, call: Call, from: FairChoice): void {
     reference = next(core, order)
   ) {
     const page = core.pool.pageOf(reference);
-    const slot = slotOf(reference);
-    const redelivered = page.state(slot) === STATE.redelivered;
-    if (!takeReady(core, call, { page, slot, redelivered, allowance })) break;
+    const position = positionOf(reference);
+    const redelivered = page.state(position) === STATE.redelivered;
+    if (!takeReady(core, call, { page, position, redelivered, allowance })) break;
   }
   fair.exclude([]);
 }
@@ -71,7 +71,7 @@ function next(core: Core, order: Order): number {
 }
 
 function sequenceOf(core: Core, reference: number): number {
-  return core.pool.pageOf(reference).firstSequence + slotOf(reference);
+  return core.pool.pageOf(reference).firstSequence + positionOf(reference);
 }
 
 /** Returns the first message of a priority whose group is within its limit. */
@@ -84,7 +84,7 @@ function firstAllowed(core: Core, order: Order, priority: Priority): number {
     const quiet = earlier(fair, ungrouped, level.firstOfAll());
     const first = quiet === NO_REFERENCE ? firstOf(fair, level, order.noisy) : quiet;
     if (first === NO_REFERENCE || !order.hasLimits) return first;
-    const group = core.pool.pageOf(first).group(slotOf(first));
+    const group = core.pool.pageOf(first).group(positionOf(first));
     if (group === 0 || !skipIfLimited(core, queue, group, order.allowance)) return first;
     if (order.allowance.isInterrupted) return NO_REFERENCE;
   }

@@ -15,7 +15,7 @@ import { sizeOfClass } from "../../format/messages/size-class.ts";
 import type { Core } from "../../state/core.ts";
 import type { FifoState } from "../../state/order/fifo-state.ts";
 import { FLAG_REISSUED, STATE } from "../../state/pages/page-layout.ts";
-import { NO_REFERENCE, slotOf } from "../../state/pages/page-pool.ts";
+import { NO_REFERENCE, positionOf } from "../../state/pages/page-pool.ts";
 import type { QueueState } from "../../state/queue.ts";
 import type { Call } from "../call.ts";
 import { isExhausted, moveToDeadLetterQueue } from "../dead-letters/dead-letter.ts";
@@ -60,31 +60,31 @@ function chooseFrom(
   let reference = fifo.groups.first(group);
   while (reference !== NO_REFERENCE && call.leased.count < end) {
     const page = core.pool.pageOf(reference);
-    const slot = slotOf(reference);
-    const state = page.state(slot);
+    const position = positionOf(reference);
+    const state = page.state(position);
     if (state !== STATE.fresh && state !== STATE.redelivered) return true;
-    reference = page.next(slot);
-    if (state === STATE.redelivered && isExhausted(core, page, slot)) {
+    reference = page.next(position);
+    if (state === STATE.redelivered && isExhausted(core, page, position)) {
       if (allowance.moves === 0) return false;
       allowance.moves -= 1;
       core.touch(page);
-      detach(core, page, slot);
-      moveToDeadLetterQueue(core, page, slot);
+      detach(core, page, position);
+      moveToDeadLetterQueue(core, page, position);
       continue;
     }
-    if (page.jobs !== undefined && hasExpired(core, page, slot)) {
-      if (!removeExpired(core, page, slot, allowance)) return false;
+    if (page.jobs !== undefined && hasExpired(core, page, position)) {
+      if (!removeExpired(core, page, position, allowance)) return false;
       continue;
     }
     if (isLimited && skipIfLimited(core, queue, group, allowance)) return !allowance.isInterrupted;
-    const bytes = sizeOfClass(page.sizeClass(slot));
+    const bytes = sizeOfClass(page.sizeClass(position));
     if (allowance.messages === 0 || page.queue.inFlight >= FIFO_IN_FLIGHT_MAX) return false;
     if (bytes > allowance.bytes && call.leased.count > 0) return false;
     allowance.messages -= 1;
     allowance.bytes -= bytes;
-    grant(core, page, slot, allowance.leaseMs);
-    page.clearFlag(slot, FLAG_REISSUED);
-    call.leased.add(page, slot);
+    grant(core, page, position, allowance.leaseMs);
+    page.clearFlag(position, FLAG_REISSUED);
+    call.leased.add(page, position);
   }
   return true;
 }
@@ -129,12 +129,12 @@ export function repeatAttempt(
     call.leased.clear();
     return undefined;
   }
-  call.leased.forEachMessage((page, slot) => {
+  call.leased.forEachMessage((page, position) => {
     core.touch(page);
-    detach(core, page, slot);
-    page.setFlag(slot, FLAG_REISSUED);
-    page.setLeaseMs(slot, leaseMs);
-    putLeased(core, page, slot, core.now + leaseMs);
+    detach(core, page, position);
+    page.setFlag(position, FLAG_REISSUED);
+    page.setLeaseMs(position, leaseMs);
+    putLeased(core, page, position, core.now + leaseMs);
   });
   const repeated = { grantFirst, leaseMs };
   recordAttempt(core, call, { fifo, key, grant: repeated });
@@ -158,10 +158,11 @@ function findUntouched(
     for (let sequence = first; sequence < end; sequence++, token++) {
       const page = queue.find(sequence);
       if (page === undefined) return false;
-      const slot = sequence - page.firstSequence;
-      if (page.state(slot) !== STATE.leased || page.visibleAt(slot) !== deadline) return false;
-      if (!hasToken(page, slot, token)) return false;
-      call.leased.add(page, slot);
+      const position = sequence - page.firstSequence;
+      if (page.state(position) !== STATE.leased || page.visibleAt(position) !== deadline)
+        return false;
+      if (!hasToken(page, position, token)) return false;
+      call.leased.add(page, position);
     }
   }
   return true;

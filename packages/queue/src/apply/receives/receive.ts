@@ -120,7 +120,7 @@ function endReceive(
     });
   }
   // A lease of 0 ms leaves the messages visible. Requeue them only now, so that this receive cannot choose them twice.
-  if (leaseMs === 0) call.leased.forEachMessage((page, slot) => requeue(core, page, slot));
+  if (leaseMs === 0) call.leased.forEachMessage((page, position) => requeue(core, page, position));
 }
 
 /** Grants either redelivered or fresh messages. Returns false if the allowance is used up. */
@@ -134,12 +134,12 @@ function choose(
   for (;;) {
     const page = queue.pages.firstReady(redelivered);
     if (page === undefined) return true;
-    let slot = page.nextReady(0, redelivered);
-    while (slot >= 0) {
-      if (!takeReady(core, call, { page, slot, redelivered, allowance })) return false;
+    let position = page.nextReady(0, redelivered);
+    while (position >= 0) {
+      if (!takeReady(core, call, { page, position, redelivered, allowance })) return false;
       if (page.live === 0) break;
-      if (!redelivered) leaseRange(core, call, { page, first: slot }, allowance);
-      slot = page.nextReady(slot + 1, redelivered);
+      if (!redelivered) leaseRange(core, call, { page, first: position }, allowance);
+      position = page.nextReady(position + 1, redelivered);
     }
   }
 }
@@ -180,11 +180,11 @@ export function grantedOutcome(
     const deadline = page.visibleAt(first);
     const receiveCount = page.receiveCount(first);
     const firstReceivedAt = page.firstReceived(first);
-    for (let i = filled, slot = first; slot < first + length; i++, slot++) {
-      sequences[i] = page.firstSequence + slot;
-      entries[i] = page.entry(slot);
-      offsets[i] = page.offset(slot);
-      tokens[i] = token + (slot - first);
+    for (let i = filled, position = first; position < first + length; i++, position++) {
+      sequences[i] = page.firstSequence + position;
+      entries[i] = page.entry(position);
+      offsets[i] = page.offset(position);
+      tokens[i] = token + (position - first);
       deadlines[i] = deadline;
       receiveCounts[i] = receiveCount;
       firstReceived[i] = firstReceivedAt;
@@ -243,7 +243,7 @@ function withLastAttempts(
   if (policy === undefined || !core.rules.reportsLastAttempts) return outcome;
   if (outcome.receiveCounts.every((count) => count < policy.maximumReceives)) return outcome;
   const isLastAttempt = new Uint8Array(
-    call.leased.map((page, slot) => lastAttemptOf(core, page, slot)),
+    call.leased.map((page, position) => lastAttemptOf(core, page, position)),
   );
   return isLastAttempt.some(Boolean) ? { isLastAttempt, ...outcome } : outcome;
 }
@@ -251,7 +251,7 @@ function withLastAttempts(
 /** Marks the messages that have crashed twice, which have had at least two deliveries before this one. */
 function withCrashes(outcome: GrantedOutcome, { leased }: Call): GrantedOutcome {
   if (!outcome.requiresClaims || outcome.receiveCounts.every((count) => count <= 2)) return outcome;
-  const column = leased.map((page, slot) => Number(hasCrashedTwice(page, slot)));
+  const column = leased.map((page, position) => Number(hasCrashedTwice(page, position)));
   return column.some(Boolean) ? { crashedTwice: new Uint8Array(column), ...outcome } : outcome;
 }
 
@@ -262,8 +262,8 @@ function withJobFields(
   call: Call,
   queue: QueueState,
 ): GrantedOutcome {
-  const keeps = call.leased.map((page, slot) => resultDemandOf(page.jobs?.options(slot)));
-  const caps = call.leased.map((page, slot) => page.jobs?.options(slot)?.batchCap ?? 0);
+  const keeps = call.leased.map((page, position) => resultDemandOf(page.jobs?.options(position)));
+  const caps = call.leased.map((page, position) => page.jobs?.options(position)?.batchCap ?? 0);
   return {
     ...(caps.some(Boolean) && { batchCaps: new Uint16Array(caps) }),
     ...(queue.jobs?.isPrioritized === true && { pacing: "prioritized" }),
@@ -275,7 +275,7 @@ function withJobFields(
 
 /** Returns the failure reason of each of the call's messages, or undefined if none has one. */
 function failuresOf(call: Call): readonly string[] | undefined {
-  const failures = call.leased.map((page, slot) => page.failure(slot));
+  const failures = call.leased.map((page, position) => page.failure(position));
   return failures.some((failure) => failure !== "") ? failures : undefined;
 }
 
@@ -287,10 +287,10 @@ function originColumns({
   const originQueues = new Float64Array(leased.count);
   const originSequences = new Float64Array(leased.count);
   const sourceQueues = new Float64Array(leased.count);
-  leased.forEachMessage((page, slot, i) => {
-    originQueues[i] = page.originQueue(slot);
-    originSequences[i] = page.originSequence(slot);
-    sourceQueues[i] = page.sourceQueue(slot);
+  leased.forEachMessage((page, position, i) => {
+    originQueues[i] = page.originQueue(position);
+    originSequences[i] = page.originSequence(position);
+    sourceQueues[i] = page.sourceQueue(position);
   });
   return originQueues.some((id) => id !== 0)
     ? { originQueues, originSequences, sourceQueues }

@@ -18,11 +18,11 @@ import { recordFinished } from "../history/recording.ts";
 const NO_OUTPUT = { result: new Uint8Array(0), omissionReason: "" };
 
 /** Returns the sequence number with which a message was sent, or 0 if this queue does not report its result. */
-export function firstSequenceOf(core: Core, page: QueuePage, slot: number): number {
-  const origin = page.originQueue(slot);
-  if (origin === 0) return page.firstSequence + slot;
-  const isReported = core.rules.reportsForeignIds && page.sourceQueue(slot) === 0;
-  return origin === page.queue.id || isReported ? page.originSequence(slot) : 0;
+export function firstSequenceOf(core: Core, page: QueuePage, position: number): number {
+  const origin = page.originQueue(position);
+  if (origin === 0) return page.firstSequence + position;
+  const isReported = core.rules.reportsForeignIds && page.sourceQueue(position) === 0;
+  return origin === page.queue.id || isReported ? page.originSequence(position) : 0;
 }
 
 /** The sequence numbers of two partitions can be equal, so a message from another one is identified by its id. */
@@ -41,17 +41,17 @@ export function resultKeyOf(
  */
 export function storeResult(
   core: Core,
-  { page, slot }: Located,
+  { page, position }: Located,
   status: Ending,
   output: Pick<Completion, "result" | "omissionReason"> = NO_OUTPUT,
 ): void {
-  recordFinished(core, page, slot, status);
-  const job = page.jobs?.options(slot);
+  recordFinished(core, page, position, status);
+  const job = page.jobs?.options(position);
   if (job === undefined || job.keepResultMs === 0) return;
-  const first = firstSequenceOf(core, page, slot);
+  const first = firstSequenceOf(core, page, position);
   if (first === 0) return;
   const id = {
-    queueId: queueId(page.originQueue(slot) || page.queue.id),
+    queueId: queueId(page.originQueue(position) || page.queue.id),
     sequence: asSequence(first),
   };
   const key = resultKeyOf(core, page.queue, id);
@@ -60,7 +60,7 @@ export function storeResult(
   // A dead letter that was retried has a result already.
   const earlier = jobs.results.get(key);
   if (earlier !== undefined) dropResult(jobs, earlier);
-  const failure = status === "done" ? output.omissionReason : page.failure(slot);
+  const failure = status === "done" ? output.omissionReason : page.failure(position);
   const result = {
     status,
     value: new Uint8Array(output.result),
@@ -70,7 +70,7 @@ export function storeResult(
   };
   const isLastInSlot = jobs.slots
     .get(job.slot)
-    ?.every((each) => each === page.firstSequence + slot);
+    ?.every((each) => each === page.firstSequence + position);
   const inSlot = core.rules.hasUniqueSlots && isLastInSlot ? job.slot : undefined;
   const record = new ResultRecord(key, result, typeof key === "string" ? id : undefined, inSlot);
   evictResults(core, jobs, record.bytes);

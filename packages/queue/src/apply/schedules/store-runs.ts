@@ -77,6 +77,6 @@ function decide(
 /** Whether the message with this sequence number is waiting or in flight. */
 export function holdsMessage(queue: QueueState, number: number): boolean {
   const found = locateSent(queue, number);
-  const state = found?.page.state(found.slot) ?? STATE.dead;
+  const state = found?.page.state(found.position) ?? STATE.dead;
   return state !== STATE.dead && state !== STATE.outbox;
 }

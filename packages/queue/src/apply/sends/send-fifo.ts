@@ -100,15 +100,15 @@ function sendOne(
   if (turnsAway(queue, groupKey)) return MOVED_SEQUENCE;
   const page = openPage(core, queue, to.expected, Math.floor(core.now / 1_000));
   const body = { entry: call.index, offset, sizeClass: sizeClassOf(length) };
-  const slot = appendMessage(core, page, body);
-  const sequence = page.firstSequence + slot;
-  joinGroup(core.pool, page, slot, groupKey);
+  const position = appendMessage(core, page, body);
+  const sequence = page.firstSequence + position;
+  joinGroup(core.pool, page, position, groupKey);
   const { delayMs } = queue.attributes;
   if (delayMs > 0) {
-    putDelayed(core, page, slot, core.now + delayMs);
+    putDelayed(core, page, position, core.now + delayMs);
     core.chain.mix(delayMs);
   } else {
-    putReady(core, page, slot);
+    putReady(core, page, position);
   }
   core.chain.mix(groupKey[0] ?? 0);
   recordDeduplication(core, queue, keys, sequence);

@@ -61,16 +61,16 @@ export function applySend(core: Core, call: Call): void {
     const sizeClass = passMessage(call, isBatch);
     const page = openPage(core, queue, count - i, second);
     takeSequence(queue);
-    const slot = page.append(index, offset, { sizeClass, second });
+    const position = page.append(index, offset, { sizeClass, second });
     if (isOfGroup) {
-      joinTenant(core, page, slot, groupKey);
+      joinTenant(core, page, position, groupKey);
       core.chain.mix(groupKey[0] ?? 0);
     }
     if (delayMs > 0) {
-      putDelayed(core, page, slot, core.now + delayMs);
+      putDelayed(core, page, position, core.now + delayMs);
       core.chain.mix(delayMs);
     } else {
-      putReady(core, page, slot);
+      putReady(core, page, position);
       const max = count - i - 1;
       if (max > 0 && call.kind !== "sendGrouped")
         i += appendRange(core, call, page, { max, delayWord });

@@ -124,9 +124,9 @@ export function storeMessage(
     if (sent !== undefined && sent.at < 0) sent = { ...sent, at: 0 };
     const waiting = waitingInSlot(queue, job.slot);
     // A message that waits for a retry has already been delivered, so the maximum delay counts from this send.
-    const isUntried = waiting !== undefined && waiting.page.receivesHere(waiting.slot) === 0;
+    const isUntried = waiting !== undefined && waiting.page.receivesHere(waiting.position) === 0;
     const firstSentAt =
-      (isUntried ? waiting.page.job(waiting.slot)?.firstSentAt : undefined) ?? sentAt;
+      (isUntried ? waiting.page.job(waiting.position)?.firstSentAt : undefined) ?? sentAt;
     dueAt = Math.min(dueAt, firstSentAt + (options.maxDelayMs ?? Number.POSITIVE_INFINITY));
     dueAt = Math.max(dueAt, sentAt);
     job = { ...job, sent, firstSentAt: Math.max(0, firstSentAt), dueAt: Math.max(0, dueAt) };
@@ -141,10 +141,10 @@ export function storeMessage(
     }
   }
   const stored = append(core, queue, message, expected);
-  if (options.groupKey !== undefined) joinTenant(core, stored.page, stored.slot, groupKey);
+  if (options.groupKey !== undefined) joinTenant(core, stored.page, stored.position, groupKey);
   if (options.retainsFromDue && dueAt > core.now) restartRetention(core, stored, dueAt);
   enqueue(core, stored, job, dueAt);
-  return stored.page.firstSequence + stored.slot;
+  return stored.page.firstSequence + stored.position;
 }
 
 /** The time is negative if the message is older than this Raft group. */
@@ -161,41 +161,45 @@ function slotSendOf(core: Core, message: SentMessage): SlotSend {
 /** Ends a message as if it had arrived in time and had been replaced, so that it has an id, a result and a history. */
 function cancelOnArrival(core: Core, queue: QueueState, message: NewMessage, job: Job): number {
   const stored = append(core, queue, message, 1);
-  const { page, slot } = stored;
+  const { page, position } = stored;
   countEvent(queue, "replaced");
   // The message does not join its slot, so it must not have that slot when it is deleted.
-  page.setJob(slot, job);
+  page.setJob(position, job);
   storeResult(core, stored, "cancelled");
-  page.setJob(slot, undefined);
-  deleteMessage(core, page, slot);
-  return page.firstSequence + slot;
+  page.setJob(position, undefined);
+  deleteMessage(core, page, position);
+  return page.firstSequence + position;
 }
 
 /** Returns the message of a slot that is not in flight. */
 export function waitingInSlot(queue: QueueState, name: string): Located | undefined {
   const last = queue.jobs?.slots.get(name)?.at(-1);
   const found = last === undefined ? undefined : locate(queue, last);
-  return found?.page.state(found.slot) === STATE.leased ? undefined : found;
+  return found?.page.state(found.position) === STATE.leased ? undefined : found;
 }
 
 /** Deletes a ready or delayed message, whose result is then "cancelled". */
 export function removeWaiting(core: Core, message: Located): void {
-  const { page, slot } = message;
+  const { page, position } = message;
   core.touch(page);
-  detach(core, page, slot);
+  detach(core, page, position);
   storeResult(core, message, "cancelled");
-  deleteMessage(core, page, slot);
+  deleteMessage(core, page, position);
 }
 
 /**
  * Whether a new message takes the position of the one it replaces. Otherwise a slot that is updated more often than the
  * backlog turns over would never reach the front of the queue.
  */
-function keepsPlace(core: Core, { page, slot }: Located, { options, origin }: NewMessage): boolean {
-  if (page.state(slot) !== STATE.fresh) return false;
-  const hasForeignId = origin !== undefined || page.originQueue(slot) !== 0;
+function keepsPlace(
+  core: Core,
+  { page, position }: Located,
+  { options, origin }: NewMessage,
+): boolean {
+  if (page.state(position) !== STATE.fresh) return false;
+  const hasForeignId = origin !== undefined || page.originQueue(position) !== 0;
   if (hasForeignId && core.rules.replacementSharesId) return false;
-  const group = page.group(slot);
+  const group = page.group(position);
   if (group === 0 || options.groupKey === undefined)
     return group === 0 && options.groupKey === undefined;
   return sameKey(must(page.queue.fair, "the queue's groups").tenants.keyOf(group), groupKey);
@@ -206,21 +210,23 @@ function keepsPlace(core: Core, { page, slot }: Located, { options, origin }: Ne
  * level, it shares all of them with the message that it replaces.
  */
 function replaceInPlace(core: Core, waiting: Located, message: NewMessage, job: Job): number {
-  const { page, slot } = waiting;
+  const { page, position } = waiting;
   const sharesId = core.rules.replacementSharesId;
-  const sequence = sharesId ? page.firstSequence + slot : skipSequence(core, page.queue, message);
-  const keepResultMs = Math.max(job.keepResultMs, page.job(slot)?.keepResultMs ?? 0);
+  const sequence = sharesId
+    ? page.firstSequence + position
+    : skipSequence(core, page.queue, message);
+  const keepResultMs = Math.max(job.keepResultMs, page.job(position)?.keepResultMs ?? 0);
   core.touch(page);
-  detach(core, page, slot);
+  detach(core, page, position);
   if (!sharesId) storeResult(core, waiting, "cancelled");
-  releaseJob(core, page, slot);
-  core.releasedBodies.add(page.entry(slot), 1);
+  releaseJob(core, page, position);
+  core.releasedBodies.add(page.entry(position), 1);
   core.addedBodies.add(core.appliedIndex, 1);
-  page.replaceBody(slot, core.appliedIndex, message.offset, sizeClassOf(message.length));
+  page.replaceBody(position, core.appliedIndex, message.offset, sizeClassOf(message.length));
   if (!sharesId) {
     const { origin = { queue: page.queue.id, sequence } } = message;
     const enqueuedSecond = Math.floor(core.now / 1_000);
-    page.setOrigin(slot, { source: 0, enqueuedSecond, countOnArrival: 0, ...origin });
+    page.setOrigin(position, { source: 0, enqueuedSecond, countOnArrival: 0, ...origin });
   }
   // The replaced message may have had deliveries that were undone, and their receipts name this position.
   const own = core.rules.acceptsEarlierReceipts ? { tokenMin: page.queue.nextToken, ...job } : job;
@@ -230,9 +236,9 @@ function replaceInPlace(core: Core, waiting: Located, message: NewMessage, job: 
 
 /** Takes the next sequence number and leaves its position empty. The numbers within a page must be consecutive. */
 function skipSequence(core: Core, queue: QueueState, message: NewMessage): number {
-  const { page, slot } = append(core, queue, message, 1);
-  deleteMessage(core, page, slot);
-  return page.firstSequence + slot;
+  const { page, position } = append(core, queue, message, 1);
+  deleteMessage(core, page, position);
+  return page.firstSequence + position;
 }
 
 function storeInFifo(core: Core, queue: QueueState, message: NewMessage, expected: number): number {
@@ -242,8 +248,8 @@ function storeInFifo(core: Core, queue: QueueState, message: NewMessage, expecte
   // A schedule that was created while its queue was being partitioned stays in the sealed partition.
   if (options.deduplicationKey !== undefined && turnsAway(queue, groupKey)) return MOVED_SEQUENCE;
   const stored = append(core, queue, message, expected);
-  const sequence = stored.page.firstSequence + stored.slot;
-  joinGroup(core.pool, stored.page, stored.slot, groupKey);
+  const sequence = stored.page.firstSequence + stored.position;
+  joinGroup(core.pool, stored.page, stored.position, groupKey);
   const job = jobFor({
     ttlMs: options.ttlMs,
     keepResultMs: options.keepResultMs,
@@ -292,25 +298,25 @@ export function append(
   const enqueuedSecond = Math.floor(core.now / 1_000);
   const page = openPage(core, queue, expected, enqueuedSecond);
   const entry = core.appliedIndex;
-  const slot = appendMessage(core, page, { entry, offset, sizeClass: sizeClassOf(length) });
+  const position = appendMessage(core, page, { entry, offset, sizeClass: sizeClassOf(length) });
   core.addedBodies.add(entry, 1);
   if (origin !== undefined)
-    page.setOrigin(slot, { source: 0, enqueuedSecond, countOnArrival: 0, ...origin });
-  return { page, slot };
+    page.setOrigin(position, { source: 0, enqueuedSecond, countOnArrival: 0, ...origin });
+  return { page, position };
 }
 
 /** Gives a detached message its job record, and makes it due at `dueAt` or after the in-flight message of its slot. */
 export function enqueue(core: Core, message: Located, job: Job | undefined, dueAt: number): void {
-  const { page, slot } = message;
-  core.chain.number(page.firstSequence + slot);
+  const { page, position } = message;
+  core.chain.number(page.firstSequence + position);
   core.chain.number(Math.max(core.now, dueAt));
-  if (job !== undefined) attachJob(core, page, slot, job);
-  if (job !== undefined && isSuccessor(page, slot)) {
+  if (job !== undefined) attachJob(core, page, position, job);
+  if (job !== undefined && isSuccessor(page, position)) {
     // No lease lasts this long, so the end of the slot's in-flight message always comes first.
-    putDelayed(core, page, slot, core.now + DELAY_MS_MAX);
+    putDelayed(core, page, position, core.now + DELAY_MS_MAX);
     return;
   }
   startTimeToLive(core, message, dueAt);
   // A message that has expired in transit stays hidden until the timers of the next entry remove it.
-  putDue(core, page, slot, hasExpired(core, page, slot) ? core.now + 1 : dueAt);
+  putDue(core, page, position, hasExpired(core, page, position) ? core.now + 1 : dueAt);
 }

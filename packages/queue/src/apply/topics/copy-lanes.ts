@@ -57,7 +57,7 @@ export class CopyDepartures {
   settle(copy: Located, result: number): void {
     if (result === DELIVERY.stored) {
       const change = this.#depart(copy);
-      const bodyBytes = sizeOfClass(copy.page.sizeClass(copy.slot));
+      const bodyBytes = sizeOfClass(copy.page.sizeClass(copy.position));
       countFlow(this.#core.flowTallies, change.queue, change.lane.target, bodyBytes);
       change.isFull ??= false;
       this.#delete(copy, true, causeOf(copy));
@@ -100,19 +100,19 @@ export class CopyDepartures {
   }
 
   #depart(copy: Located): LaneChange {
-    const { page, slot } = copy;
+    const { page, position } = copy;
     const change = this.#changeOf(copy);
     this.#core.touch(page);
     this.#core.chain.mix(STEP.leaveOutbox);
-    this.#core.chain.number(page.firstSequence + slot);
-    change.departed.push(page.firstSequence + slot);
-    change.lane.copyBytes -= sizeOfClass(page.sizeClass(slot));
+    this.#core.chain.number(page.firstSequence + position);
+    change.departed.push(page.firstSequence + position);
+    change.lane.copyBytes -= sizeOfClass(page.sizeClass(position));
     return change;
   }
 
-  #changeOf({ page, slot }: Located): LaneChange {
+  #changeOf({ page, position }: Located): LaneChange {
     const { queue } = page;
-    const target = page.targetQueue(slot);
+    const target = page.targetQueue(position);
     if (this.#recent?.queue === queue && this.#recent.lane.target === target) return this.#recent;
     const lane = must(queue.lanes?.get(target), "a lane for a copy");
     let change = this.#lanes.get(lane);
@@ -126,7 +126,7 @@ export class CopyDepartures {
   }
 
   #deadLetter(copy: Located, cause: UndeliverableCause): void {
-    const { page, slot } = copy;
+    const { page, position } = copy;
     const lane = subscriptionOf(copy) + 1;
     if (overflows(this.#core, page.queue, lane)) {
       this.#delete(copy, false, cause);
@@ -134,14 +134,14 @@ export class CopyDepartures {
     }
     setShipped(this.#core, copy, false);
     page.queue.outbox -= 1;
-    enterLane(this.#core, copy, lane, withCause(page.leaseMs(slot), cause));
+    enterLane(this.#core, copy, lane, withCause(page.leaseMs(position), cause));
   }
 
   #delete(copy: Located, isStored: boolean, cause: UndeliverableCause | undefined): void {
-    const { page, slot } = copy;
+    const { page, position } = copy;
     countEnd(this.#core, page.queue, { subscription: subscriptionOf(copy), isStored, cause });
     page.queue.outbox -= 1;
-    deleteMessage(this.#core, page, slot);
+    deleteMessage(this.#core, page, position);
   }
 }
 
@@ -154,7 +154,7 @@ export function applyDiscardCopies(core: Core, call: Call): void {
   for (const id of [subscription, subscription + 1]) {
     const lane = queue.lanes?.get(id);
     for (const copy of lane === undefined ? [] : messagesOf(core, lane)) {
-      if (copies.length === ENTRY_OPERATIONS_MAX || copy.page.token(copy.slot) >= before) break;
+      if (copies.length === ENTRY_OPERATIONS_MAX || copy.page.token(copy.position) >= before) break;
       if (!isShipped(copy)) copies.push(copy);
     }
   }

@@ -181,12 +181,12 @@ function addCopies(core: Core, queue: QueueState, message: LocatedPublish, seque
     }
     const tag = copyTag(queue.nextSequence - sequence, (flags & MATCH.hasEnvelope) !== 0);
     const page = openPage(core, queue, queue.nextSequence - sequence, second);
-    const slot = appendMessage(core, page, body);
+    const position = appendMessage(core, page, body);
     references.add(body.entry, 1);
     references = core.sharedBodies;
-    if (options.groupKey !== undefined) holdGroup(core, page, slot);
-    page.setVisibleAt(slot, core.now);
-    enterLane(core, { page, slot }, lane, lane === subscription ? tag : withCause(tag, "full"));
+    if (options.groupKey !== undefined) holdGroup(core, page, position);
+    page.setVisibleAt(position, core.now);
+    enterLane(core, { page, position }, lane, lane === subscription ? tag : withCause(tag, "full"));
   }
 }
 
@@ -198,12 +198,12 @@ function laneFor(core: Core, queue: QueueState, id: number, flags: number): numb
 }
 
 /** A copy counts towards its message group, so that a sealed partition keeps the group until its last copy has left. */
-function holdGroup(core: Core, page: QueuePage, slot: number): void {
+function holdGroup(core: Core, page: QueuePage, position: number): void {
   const groups = page.queue.fifo?.groups;
   if (groups === undefined) {
-    joinTenant(core, page, slot, groupKey);
+    joinTenant(core, page, position, groupKey);
     return;
   }
-  page.setGroup(slot, groups.open(groupKey));
-  groups.retain(page.group(slot));
+  page.setGroup(position, groups.open(groupKey));
+  groups.retain(page.group(position));
 }

@@ -92,10 +92,10 @@ function store(core: Core, queue: QueueState, row: CopyRow, published: Measured)
   const enqueuedSecond = Math.floor(core.now / 1_000);
   core.touch(queue);
   const page = openPage(core, queue, 1, enqueuedSecond);
-  const slot = appendMessage(core, page, { entry: core.appliedIndex, offset, sizeClass });
+  const position = appendMessage(core, page, { entry: core.appliedIndex, offset, sizeClass });
   (isReferenced ? core.sharedBodies : core.addedBodies).add(core.appliedIndex, 1);
   published.isReferenced = true;
-  page.setOrigin(slot, {
+  page.setOrigin(position, {
     queue: message.topic,
     sequence: message.sequence + row.distance,
     source: 0,
@@ -103,17 +103,18 @@ function store(core: Core, queue: QueueState, row: CopyRow, published: Measured)
     countOnArrival: 0,
   });
   recordCopy(queue, message.topic, message.sequence + row.distance);
-  if (hasEnvelope) setNotification(page, slot, row);
-  else if (subscription !== 0) setNotification(page, slot, { subscription, distance: NO_ENVELOPE });
-  if (row.failure !== "") storeFailure(core, page, slot, row.failure);
-  if (queue.fifo !== undefined) joinGroup(core.pool, page, slot, groupKey ?? NO_GROUP_KEY);
-  else if (groupKey !== undefined) joinTenant(core, page, slot, groupKey);
+  if (hasEnvelope) setNotification(page, position, row);
+  else if (subscription !== 0)
+    setNotification(page, position, { subscription, distance: NO_ENVELOPE });
+  if (row.failure !== "") storeFailure(core, page, position, row.failure);
+  if (queue.fifo !== undefined) joinGroup(core.pool, page, position, groupKey ?? NO_GROUP_KEY);
+  else if (groupKey !== undefined) joinTenant(core, page, position, groupKey);
   const publishedAt = core.now - message.ageMs;
-  if (options === undefined) putDue(core, page, slot, publishedAt + queue.attributes.delayMs);
+  if (options === undefined) putDue(core, page, position, publishedAt + queue.attributes.delayMs);
   else {
     // A dead letter must neither be hidden from the operator nor expire before it is seen.
     const kept = row.isDeadLetter ? { priority: options.priority, ageMs: 0 } : options;
-    enqueueWithOptions(core, { page, slot }, kept, publishedAt);
+    enqueueWithOptions(core, { page, position }, kept, publishedAt);
   }
 }
 

@@ -66,19 +66,19 @@ function shipRange(core: Core, { queue, target, count }: LaneRange, items: Shipp
   if (source === undefined || lane === undefined) return;
   const purpose = source.topic === undefined ? "follow-up" : "copy";
   if (purpose === "follow-up" && !core.rules.shipsFollowUpRuns) return;
-  for (let position = 0; position < Math.min(count, lane.length); position++) {
-    const sequence = lane.at(position);
+  for (let index = 0; index < Math.min(count, lane.length); index++) {
+    const sequence = lane.at(index);
     const page = must(source.find(sequence), "a page for each element of a lane");
-    const message = { page, slot: sequence - page.firstSequence };
+    const message = { page, position: sequence - page.firstSequence };
     if (isShipped(message) || (purpose === "follow-up" && !isShippableFollowUp(message))) return;
     setShipped(core, message, true);
-    items.push({ queue, sequence, target, purpose, queuedAt: page.visibleAt(message.slot) });
+    items.push({ queue, sequence, target, purpose, queuedAt: page.visibleAt(message.position) });
   }
 }
 
 /** A keyed follow-up message must leave as a send, because a delivery would not check its key. */
 function isShippableFollowUp(message: Located): boolean {
-  const followUp = message.page.job(message.slot)?.followUp;
+  const followUp = message.page.job(message.position)?.followUp;
   return purposeOf(message) === "follow-up" && !isKeyedFollowUp(followUp);
 }
 
@@ -93,9 +93,9 @@ export function applySettleShipment(core: Core, call: Call): void {
   core.transfers.setOutgoing(group, { number, items: [] });
   const returned: Returned = new Map();
   const copies = new CopyDepartures(core);
-  let position = 0;
+  let index = 0;
   for (const item of stream.items) {
-    const result = must(results[position++], "a result for each item");
+    const result = must(results[index++], "a result for each item");
     core.chain.mix(result);
     const copy = findInOutbox(core, item);
     if (copy?.page.queue.topic === undefined) settle(core, item, result, returned);
@@ -140,13 +140,13 @@ export function applyRecall(core: Core, call: Call): void {
 }
 
 function describe(message: Located): ShippedItem {
-  const { page, slot } = message;
+  const { page, position } = message;
   return {
     queue: page.queue.id,
-    sequence: page.firstSequence + slot,
-    target: page.targetQueue(slot),
+    sequence: page.firstSequence + position,
+    target: page.targetQueue(position),
     purpose: must(purposeOf(message), "a purpose for an outbox message"),
-    queuedAt: page.visibleAt(slot),
+    queuedAt: page.visibleAt(position),
   };
 }
 
@@ -156,7 +156,7 @@ function settle(core: Core, item: ShippedItem, result: number, returned: Returne
   if (result === DELIVERY.stored) {
     const isMove = item.purpose === "move" || item.purpose === "retry";
     if (isMove && message !== undefined && !isSurvivor(message))
-      recordFinished(core, message.page, message.slot, "moved");
+      recordFinished(core, message.page, message.position, "moved");
     if (message !== undefined) remove(core, message);
     if (item.purpose === "move") countArrivedMove(core, item);
     return;

@@ -21,7 +21,7 @@ const OUTCOME_BYTES_MAX = 255;
 const LONG_OUTCOME = 6;
 /** Every retry record starts with the command's kind and its queue. */
 const OUTCOME_HEADER_BYTES = 7;
-/** The average size of a record's index entry, including free slots. */
+/** The average size of a record's index entry, including free cells. */
 export const INDEX_ENTRY_BYTES = 7;
 /** The size of a queue's entry in `IndexedRecords.usage`. */
 const USAGE_ENTRY_BYTES = 40;
@@ -99,7 +99,9 @@ export class IndexedRecords {
     return true;
   }
 
-  /** Like `add`, for a chunk that is known to be valid. Its records are found only after `indexRecords` reaches them. */
+  /**
+   * Like `add`, for a chunk that is known to be valid. Its records are found only after `indexRecords` reaches them.
+   */
   append(records: Uint8Array): void {
     if (this.isFull) return;
     this.chunks.push(records);

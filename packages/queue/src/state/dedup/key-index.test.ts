@@ -26,7 +26,7 @@ test.each([1, 2])("find returns the position that was last set for a key (seed %
   const owner = new Owner();
   const index = new KeyIndex(owner);
   const positions = new Map<string, number>();
-  let slots = 64;
+  let cells = 64;
   for (let step = 0; step < 600; step++) {
     const key = keyOf(random);
     const name = key.join();
@@ -36,15 +36,15 @@ test.each([1, 2])("find returns the position that was last set for a key (seed %
       owner.keys.push(key);
       index.set(key, owner.keys.length - 1);
       positions.set(name, owner.keys.length - 1);
-      if (positions.size * 2 > slots) slots *= 2;
+      if (positions.size * 2 > cells) cells *= 2;
     } else {
       // Removing an outdated position of a key must have no effect.
       const first = owner.keys.findIndex((each) => sameKey(each, key));
       if (first >= 0) index.remove(key, first);
       if (first === position) positions.delete(name);
     }
-    // Each slot has two words, and at most half of the slots are in use.
-    expect(index.bytes).toBe(slots * 8);
+    // Each cell has two words, and at most half of the cells are in use.
+    expect(index.bytes).toBe(cells * 8);
   }
   for (const [name, position] of positions) {
     expect(index.find(Uint32Array.from(name.split(","), Number))).toBe(position);

@@ -15,11 +15,11 @@ const TABLES = 64;
  * The initial size of the first table. Later tables start with up to 1.5 times this size, so that the tables grow at
  * different times.
  */
-const SLOTS_MIN = 32;
+const CELLS_MIN = 32;
 
 interface Table {
   /** 0 means free. Otherwise the top 6 bits are from the hash and the rest is the position plus 1. */
-  slots: Uint32Array;
+  cells: Uint32Array;
   count: number;
 }
 
@@ -28,7 +28,7 @@ export class RecordIndex {
   readonly #chunks: readonly Uint8Array[];
   readonly #hashBytes: number;
   readonly #tables: Table[] = [];
-  #slots = 0;
+  #cells = 0;
 
   /**
    * Records start with `hashBytes` of hash, at least 5. The caller may append to `chunks` but must not change records.
@@ -37,25 +37,25 @@ export class RecordIndex {
     this.#chunks = chunks;
     this.#hashBytes = hashBytes;
     for (let i = 0; i < TABLES; i++) {
-      const slots = new Uint32Array(SLOTS_MIN + (i * SLOTS_MIN) / (2 * TABLES));
-      this.#tables.push({ slots, count: 0 });
-      this.#slots += slots.length;
+      const cells = new Uint32Array(CELLS_MIN + (i * CELLS_MIN) / (2 * TABLES));
+      this.#tables.push({ cells, count: 0 });
+      this.#cells += cells.length;
     }
   }
 
   get bytes(): number {
-    return this.#slots * 4;
+    return this.#cells * 4;
   }
 
   /** Returns the position (chunk * `CHUNK_BYTES` + offset) of a record with this hash that is not hidden, or -1. */
   find(hash: Uint8Array, isHidden?: (position: number) => boolean): number {
-    const { slots } = this.#tableOf(hash, 0);
+    const { cells } = this.#tableOf(hash, 0);
     const tag = byteAt(hash, 4) & 0x3f;
-    for (let at = homeOf(hash, 0, slots.length); ; at = at + 1 === slots.length ? 0 : at + 1) {
-      const slot = slots[at] ?? 0;
-      if (slot === 0) return -1;
-      const position = (slot & POSITION_MASK) - 1;
-      if (slot >>> 26 === tag && this.#isAt(position, hash) && isHidden?.(position) !== true)
+    for (let at = homeOf(hash, 0, cells.length); ; at = at + 1 === cells.length ? 0 : at + 1) {
+      const cell = cells[at] ?? 0;
+      if (cell === 0) return -1;
+      const position = (cell & POSITION_MASK) - 1;
+      if (cell >>> 26 === tag && this.#isAt(position, hash) && isHidden?.(position) !== true)
         return position;
     }
   }
@@ -65,10 +65,10 @@ export class RecordIndex {
     const bytes = this.#chunkAt(chunk);
     const table = this.#tableOf(bytes, offset);
     table.count += 1;
-    if (table.count * 4 > table.slots.length * 3) this.#grow(table);
+    if (table.count * 4 > table.cells.length * 3) this.#grow(table);
     const tag = byteAt(bytes, offset + 4) & 0x3f;
-    const slot = ((tag << 26) | (chunk * CHUNK_BYTES + offset + 1)) >>> 0;
-    put(table.slots, homeOf(bytes, offset, table.slots.length), slot);
+    const cell = ((tag << 26) | (chunk * CHUNK_BYTES + offset + 1)) >>> 0;
+    put(table.cells, homeOf(bytes, offset, table.cells.length), cell);
   }
 
   #tableOf(hash: Uint8Array, at: number): Table {
@@ -86,33 +86,33 @@ export class RecordIndex {
     return true;
   }
 
-  /** Grows the table by 50 % instead of doubling it, to limit the memory of free slots. */
+  /** Grows the table by 50 % instead of doubling it, to limit the memory of free cells. */
   #grow(table: Table): void {
-    const old = table.slots;
-    const slots = new Uint32Array(Math.ceil(old.length * 1.5));
-    table.slots = slots;
-    this.#slots += slots.length - old.length;
-    for (const slot of old) {
-      if (slot === 0) continue;
-      const position = (slot & POSITION_MASK) - 1;
+    const old = table.cells;
+    const cells = new Uint32Array(Math.ceil(old.length * 1.5));
+    table.cells = cells;
+    this.#cells += cells.length - old.length;
+    for (const cell of old) {
+      if (cell === 0) continue;
+      const position = (cell & POSITION_MASK) - 1;
       const bytes = this.#chunkAt(position >>> 16);
-      put(slots, homeOf(bytes, position & 0xffff, slots.length), slot);
+      put(cells, homeOf(bytes, position & 0xffff, cells.length), cell);
     }
   }
 }
 
-/** Returns the first slot to probe, by scaling 24 bits of the hash to the table size. */
-function homeOf(bytes: Uint8Array, at: number, slots: number): number {
+/** Returns the first cell to probe, by scaling 24 bits of the hash to the table size. */
+function homeOf(bytes: Uint8Array, at: number, cells: number): number {
   const part = (byteAt(bytes, at + 1) << 16) | (byteAt(bytes, at + 2) << 8) | byteAt(bytes, at + 3);
-  return Math.floor((part * slots) / 0x100_0000);
+  return Math.floor((part * cells) / 0x100_0000);
 }
 
 function byteAt(bytes: Uint8Array, at: number): number {
   return bytes[at] ?? 0;
 }
 
-function put(slots: Uint32Array, home: number, slot: number): void {
+function put(cells: Uint32Array, home: number, cell: number): void {
   let at = home;
-  while (slots[at] !== 0) at = at + 1 === slots.length ? 0 : at + 1;
-  slots[at] = slot;
+  while (cells[at] !== 0) at = at + 1 === cells.length ? 0 : at + 1;
+  cells[at] = cell;
 }

@@ -134,7 +134,7 @@ describe("hashed request ids", () => {
       for (let n = from; n < end; n++) ledger.record(hashId(n), new Uint8Array(1_006), AT);
       return ledger.bytes - end * 1_024;
     };
-    // The two tables start with 256 slots each.
+    // The two tables start with 256 cells each.
     expect([record(0, 192), record(192, 193)]).toEqual([2 * 2_048, 3 * 2_048]);
     expect(unitsOf(ledger).map(({ bytes }) => bytes.length)).toEqual([
       61_441,

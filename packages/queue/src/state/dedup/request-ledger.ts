@@ -26,7 +26,7 @@ const RECORD_HEADER_BYTES = 18;
 const REQUESTS_UNIT_VERSION = 1;
 /** The value that every release has written to the last of the ledger's fields in the header unit. */
 const RESERVED_HEADER_FIELD = 1;
-const TABLE_SLOTS_MIN = 256;
+const TABLE_CELLS_MIN = 256;
 /** Exceeds every position within a period. */
 const PERIOD_POSITIONS = 2 ** 32;
 
@@ -56,7 +56,7 @@ class Period {
   bytes = 0;
   #records = 0;
   /** Pairs of words: (chunk << 16 | offset) plus 1, where 0 means free; and the first 32 bits of the hash. */
-  #table: Uint32Array = new Uint32Array(TABLE_SLOTS_MIN * 2);
+  #table: Uint32Array = new Uint32Array(TABLE_CELLS_MIN * 2);
 
   constructor(startedAt: number) {
     this.startedAt = startedAt;
@@ -74,26 +74,26 @@ class Period {
 
   /** Returns a positive number that grows with each new record, or undefined if the hash has no record. */
   positionOf(hash: Uint8Array): number | undefined {
-    const slot = this.#slotOf(hash);
-    return slot < 0 ? undefined : this.#table[slot * 2];
+    const cell = this.#cellOf(hash);
+    return cell < 0 ? undefined : this.#table[cell * 2];
   }
 
-  #slotOf(hash: Uint8Array): number {
+  #cellOf(hash: Uint8Array): number {
     if (this.#records === 0) return -1;
     const word = wordAt(hash, 0);
     const mask = this.#table.length / 2 - 1;
-    for (let slot = word & mask; ; slot = (slot + 1) & mask) {
-      const reference = this.#table[slot * 2] ?? 0;
+    for (let cell = word & mask; ; cell = (cell + 1) & mask) {
+      const reference = this.#table[cell * 2] ?? 0;
       if (reference === 0) return -1;
-      if (this.#table[slot * 2 + 1] !== word) continue;
-      if (this.#recordAt(reference - 1, hash) !== undefined) return slot;
+      if (this.#table[cell * 2 + 1] !== word) continue;
+      if (this.#recordAt(reference - 1, hash) !== undefined) return cell;
     }
   }
 
   /** Indexes the record at `offset` of the chunk with index `chunk`. It supersedes the record of a released key. */
   index(chunk: number, offset: number, hash: Uint8Array): void {
     const reference = chunk * 0x1_0000 + offset + 1;
-    const superseded = isKeyHash(hash) ? this.#slotOf(hash) : -1;
+    const superseded = isKeyHash(hash) ? this.#cellOf(hash) : -1;
     if (superseded >= 0) {
       this.#table[superseded * 2] = reference;
       return;
@@ -105,10 +105,10 @@ class Period {
 
   #put(reference: number, word: number): void {
     const mask = this.#table.length / 2 - 1;
-    let slot = word & mask;
-    while (this.#table[slot * 2] !== 0) slot = (slot + 1) & mask;
-    this.#table[slot * 2] = reference;
-    this.#table[slot * 2 + 1] = word;
+    let cell = word & mask;
+    while (this.#table[cell * 2] !== 0) cell = (cell + 1) & mask;
+    this.#table[cell * 2] = reference;
+    this.#table[cell * 2 + 1] = word;
   }
 
   #grow(): void {

@@ -20,24 +20,24 @@ it.each([1, 4, 1_000])(
     });
     const messages = pages.toReversed().flatMap((page) => {
       pool.ensureLeasePlane(page);
-      return Array.from({ length: page.size }, (_, slot) => ({ page, slot, dueAt: NEVER }));
+      return Array.from({ length: page.size }, (_, position) => ({ page, position, dueAt: NEVER }));
     });
     for (let step = 0; step < 3_000; step++) {
       const held = messages.filter(({ dueAt }) => dueAt !== NEVER);
       const [first] = held.sort((a, b) => a.dueAt - b.dueAt);
-      expect(deadlines.first).toBe(first ? referenceTo(first.page, first.slot) : NO_REFERENCE);
+      expect(deadlines.first).toBe(first ? referenceTo(first.page, first.position) : NO_REFERENCE);
       expect([deadlines.size, deadlines.dueAt]).toEqual([held.length, first?.dueAt ?? NEVER]);
       const message = first !== undefined && random.chance(1, 3) ? first : random.pick(messages);
-      const { page, slot } = message;
+      const { page, position } = message;
       if (random.chance(1, 100)) {
         deadlines.removePage(page);
         for (const other of held) if (other.page === page) other.dueAt = NEVER;
       } else if (message.dueAt === NEVER) {
         message.dueAt = random.between(1, times);
-        page.setVisibleAt(slot, message.dueAt);
-        deadlines.insert(page, slot);
+        page.setVisibleAt(position, message.dueAt);
+        deadlines.insert(page, position);
       } else {
-        deadlines.remove(page, slot);
+        deadlines.remove(page, position);
         message.dueAt = NEVER;
       }
     }

@@ -2,30 +2,30 @@
  * Orders the leased and delayed messages of all queues by (deadline, queue, sequence). Any number of messages can be
  * due at the same time, so the order is maintained on insertion, and nothing has to be sorted when that time comes.
  *
- * These messages of a page form a sorted, doubly linked list, whose links are slot numbers in the page's lease plane.
+ * These messages of a page form a sorted, doubly linked list, whose links are positions in the page's lease plane.
  * A heap orders the pages by their first message. No operation does more than walk one page and update the heap.
  */
 
 import { must } from "@kqueuey/base";
 import { LEASE_WORDS, NEXT_WORD, PREVIOUS_WORD } from "../pages/lease-plane.ts";
 import type { Page } from "../pages/page.ts";
-import { PAGE_SLOTS_MAX } from "../pages/page-layout.ts";
+import { PAGE_POSITIONS_MAX } from "../pages/page-layout.ts";
 import { NO_REFERENCE, referenceTo } from "../pages/page-pool.ts";
 import { NOT_SET, type Timer, TimerHeap } from "../timers/timer-heap.ts";
 
-const NO_SLOT = PAGE_SLOTS_MAX;
+const NO_POSITION = PAGE_POSITIONS_MAX;
 /** An estimate of the memory of a `DeadlineList` and of its entries in the map and the heap. */
 const LIST_BYTES = 150;
 
 /** The leased and delayed messages of one page. It does not refer to the page, because it outlives it. */
 interface DeadlineList extends Timer {
-  /** The reference to slot 0 of the page. */
+  /** The reference to position 0 of the page. */
   readonly reference: number;
   queueId: number;
   firstSequence: number;
   count: number;
   head: number;
-  /** The slot at which an insertion starts its search. Consecutive insertions are usually neighbours. */
+  /** The position at which an insertion starts its search. Consecutive insertions are usually neighbours. */
   cursor: number;
 }
 
@@ -59,44 +59,46 @@ export class DeadlineIndex {
   }
 
   /** Inserts a message whose due time is already set. Its page must have a lease plane. */
-  insert(page: Page, slot: number): void {
+  insert(page: Page, position: number): void {
     const list = this.#lists.get(page.index) ?? this.#addList(page);
     list.queueId = page.queue.id;
     list.firstSequence = page.firstSequence;
-    const dueAt = page.visibleAt(slot);
+    const dueAt = page.visibleAt(position);
     let previous = list.cursor;
-    while (previous !== NO_SLOT && !isBefore(page, previous, dueAt, slot))
+    while (previous !== NO_POSITION && !isBefore(page, previous, dueAt, position))
       previous = linkOf(page, previous, PREVIOUS_WORD);
-    let next = previous === NO_SLOT ? list.head : linkOf(page, previous, NEXT_WORD);
-    while (next !== NO_SLOT && isBefore(page, next, dueAt, slot)) {
+    let next = previous === NO_POSITION ? list.head : linkOf(page, previous, NEXT_WORD);
+    while (next !== NO_POSITION && isBefore(page, next, dueAt, position)) {
       previous = next;
       next = linkOf(page, next, NEXT_WORD);
     }
-    this.#join(list, page, previous, slot);
-    this.#join(list, page, slot, next);
-    list.cursor = slot;
+    this.#join(list, page, previous, position);
+    this.#join(list, page, position, next);
+    list.cursor = position;
     list.count += 1;
     this.#size += 1;
   }
 
   /** Removes a message that is in the index. */
-  remove(page: Page, slot: number): void {
+  remove(page: Page, position: number): void {
     const list = this.#listOf(page);
-    const previous = linkOf(page, slot, PREVIOUS_WORD);
-    this.#join(list, page, previous, linkOf(page, slot, NEXT_WORD));
-    if (list.cursor === slot) list.cursor = previous;
+    const previous = linkOf(page, position, PREVIOUS_WORD);
+    this.#join(list, page, previous, linkOf(page, position, NEXT_WORD));
+    if (list.cursor === position) list.cursor = previous;
     list.count -= 1;
     this.#size -= 1;
   }
 
-  /** Inserts the `count` slots after `first`, which was just inserted with their deadline. The page is not packed. */
+  /**
+   * Inserts the `count` positions after `first`, which was just inserted with their deadline. The page is not packed.
+   */
   insertRange(page: Page, first: number, count: number): void {
     const list = this.#listOf(page);
     const lease = must(page.lease, "a lease plane for a deadline");
     const next = linkOf(page, first, NEXT_WORD);
-    for (let slot = first; slot < first + count; slot++) {
-      lease[slot * LEASE_WORDS + NEXT_WORD] = slot + 1;
-      lease[(slot + 1) * LEASE_WORDS + PREVIOUS_WORD] = slot;
+    for (let position = first; position < first + count; position++) {
+      lease[position * LEASE_WORDS + NEXT_WORD] = position + 1;
+      lease[(position + 1) * LEASE_WORDS + PREVIOUS_WORD] = position;
     }
     this.#join(list, page, first + count, next);
     list.cursor = first + count;
@@ -104,7 +106,7 @@ export class DeadlineIndex {
     this.#size += count;
   }
 
-  /** Removes the `count` slots after `first`, which must follow it in the page's list too. */
+  /** Removes the `count` positions after `first`, which must follow it in the page's list too. */
   removeRange(page: Page, first: number, count: number): void {
     const list = this.#listOf(page);
     this.#join(list, page, first, linkOf(page, first + count, NEXT_WORD));
@@ -139,34 +141,34 @@ export class DeadlineIndex {
       queueId: 0,
       firstSequence: 0,
       count: 0,
-      head: NO_SLOT,
-      cursor: NO_SLOT,
+      head: NO_POSITION,
+      cursor: NO_POSITION,
     };
     this.#lists.set(page.index, list);
     return list;
   }
 
-  /** Makes two slots neighbours, and updates the heap if that changes the head of the list. */
+  /** Makes two positions neighbours, and updates the heap if that changes the head of the list. */
   #join(list: DeadlineList, page: Page, previous: number, next: number): void {
     const lease = must(page.lease, "a lease plane for a deadline");
-    if (next !== NO_SLOT) lease[page.row(next) * LEASE_WORDS + PREVIOUS_WORD] = previous;
-    if (previous !== NO_SLOT) {
+    if (next !== NO_POSITION) lease[page.row(next) * LEASE_WORDS + PREVIOUS_WORD] = previous;
+    if (previous !== NO_POSITION) {
       lease[page.row(previous) * LEASE_WORDS + NEXT_WORD] = next;
       return;
     }
     list.head = next;
-    if (next === NO_SLOT) this.#heap.remove(list);
+    if (next === NO_POSITION) this.#heap.remove(list);
     else if (list.position === NOT_SET || list.dueAt !== page.visibleAt(next))
       this.#heap.set(list, page.visibleAt(next));
   }
 }
 
-/** Whether the message in `listed` precedes the message in `slot`, which is due at `dueAt`. */
-function isBefore(page: Page, listed: number, dueAt: number, slot: number): boolean {
+/** Whether the message at `listed` precedes the message at `position`, which is due at `dueAt`. */
+function isBefore(page: Page, listed: number, dueAt: number, position: number): boolean {
   const listedAt = page.visibleAt(listed);
-  return listedAt === dueAt ? listed < slot : listedAt < dueAt;
+  return listedAt === dueAt ? listed < position : listedAt < dueAt;
 }
 
-function linkOf(page: Page, slot: number, word: number): number {
-  return page.lease?.[page.row(slot) * LEASE_WORDS + word] ?? NO_SLOT;
+function linkOf(page: Page, position: number, word: number): number {
+  return page.lease?.[page.row(position) * LEASE_WORDS + word] ?? NO_POSITION;
 }

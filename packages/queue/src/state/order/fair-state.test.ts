@@ -19,7 +19,7 @@ import { FairState } from "./fair-state.ts";
 
 interface Message {
   readonly page: QueuePage;
-  readonly slot: number;
+  readonly position: number;
   readonly reference: number;
   readonly tenant: number;
   isReady: boolean;
@@ -41,11 +41,11 @@ function setUp(groups: number, count: number) {
     const start = { number: 1, queue, size: 64, firstSequence: 1 + from, baseSecond: 0 };
     const page = core.pool.allocate(start);
     for (let i = 0; i < 64; i++) {
-      const slot = page.append(1, 1, { sizeClass: 1, second: 0 });
-      joinTenant(core, page, slot, keyOf(i % groups));
-      const tenant = page.group(slot);
-      const reference = referenceTo(page, slot);
-      messages.push({ page, slot, reference, tenant, isReady: false, wasReceived: false });
+      const position = page.append(1, 1, { sizeClass: 1, second: 0 });
+      joinTenant(core, page, position, keyOf(i % groups));
+      const tenant = page.group(position);
+      const reference = referenceTo(page, position);
+      messages.push({ page, position, reference, tenant, isReady: false, wasReceived: false });
     }
   }
   return { core, queue, fair, messages };
@@ -53,10 +53,10 @@ function setUp(groups: number, count: number) {
 
 /** Toggles whether a message is ready. */
 function toggleReady(fair: FairState, message: Message, wasReceived: boolean): void {
-  const { page, slot, reference, tenant } = message;
+  const { page, position, reference, tenant } = message;
   if (!message.isReady) {
     message.wasReceived = wasReceived;
-    page.setState(slot, wasReceived ? STATE.redelivered : STATE.fresh);
+    page.setState(position, wasReceived ? STATE.redelivered : STATE.fresh);
   }
   fair.changeReady(tenant, reference, "normal", message.isReady ? -1 : 1);
   message.isReady = !message.isReady;
@@ -129,13 +129,13 @@ describe("FairState", () => {
     const { core, fair, messages } = setUp(1, 64);
     const [message] = messages;
     if (message === undefined) throw new Error("no message");
-    const { page, slot, tenant } = message;
+    const { page, position, tenant } = message;
     Object.defineProperty(fair.tenants, "count", { value: FIFO_GROUPS_MAX });
-    page.setGroup(slot, 0);
-    joinTenant(core, page, slot, keyOf(99));
-    expect(page.group(slot)).toBe(0);
-    joinTenant(core, page, slot, keyOf(0));
-    expect(page.group(slot)).toBe(tenant);
+    page.setGroup(position, 0);
+    joinTenant(core, page, position, keyOf(99));
+    expect(page.group(position)).toBe(0);
+    joinTenant(core, page, position, keyOf(0));
+    expect(page.group(position)).toBe(tenant);
   });
 });
 

@@ -12,7 +12,7 @@
 
 import type { Priority } from "../../format/messages/message-options.ts";
 import { STATE, TREE_WORDS } from "../pages/page-layout.ts";
-import { NO_REFERENCE, type PagePool, slotOf } from "../pages/page-pool.ts";
+import { NO_REFERENCE, type PagePool, positionOf } from "../pages/page-pool.ts";
 import type { Unit, UnitDeps } from "../units/units.ts";
 import { GROUP_WORDS, GroupTable } from "./group-table.ts";
 import { type HeapNodes, insertNode, removeNode } from "./leftist-heap.ts";
@@ -201,11 +201,11 @@ class MessageNodes implements HeapNodes {
   }
 
   left(node: number): number {
-    return this.#pool.pageOf(node).next(slotOf(node));
+    return this.#pool.pageOf(node).next(positionOf(node));
   }
 
   setLeft(node: number, child: number): void {
-    this.#pool.pageOf(node).setNext(slotOf(node), child);
+    this.#pool.pageOf(node).setNext(positionOf(node), child);
   }
 
   right(node: number): number {
@@ -235,20 +235,20 @@ class MessageNodes implements HeapNodes {
   isBefore(a: number, b: number): boolean {
     const pageA = this.#pool.pageOf(a);
     const pageB = this.#pool.pageOf(b);
-    const isRedeliveredA = pageA.state(slotOf(a)) === STATE.redelivered;
-    const isRedeliveredB = pageB.state(slotOf(b)) === STATE.redelivered;
+    const isRedeliveredA = pageA.state(positionOf(a)) === STATE.redelivered;
+    const isRedeliveredB = pageB.state(positionOf(b)) === STATE.redelivered;
     if (isRedeliveredA !== isRedeliveredB) return isRedeliveredA;
-    return pageA.firstSequence + slotOf(a) < pageB.firstSequence + slotOf(b);
+    return pageA.firstSequence + positionOf(a) < pageB.firstSequence + positionOf(b);
   }
 
   #word(node: number, word: number): number {
     const page = this.#pool.pageOf(node);
-    return page.tree?.[page.row(slotOf(node)) * TREE_WORDS + word] ?? NO_REFERENCE;
+    return page.tree?.[page.row(positionOf(node)) * TREE_WORDS + word] ?? NO_REFERENCE;
   }
 
   #setWord(node: number, word: number, value: number): void {
     const page = this.#pool.pageOf(node);
     page.tree ??= new Uint32Array(page.rowCount * TREE_WORDS);
-    page.tree[page.row(slotOf(node)) * TREE_WORDS + word] = value;
+    page.tree[page.row(positionOf(node)) * TREE_WORDS + word] = value;
   }
 }

@@ -210,7 +210,7 @@ describe("GroupTable", () => {
 });
 
 describe("loading a chunk of groups", () => {
-  type Written = readonly [slot: number, key: number, ticket: number];
+  type Written = readonly [position: number, key: number, ticket: number];
 
   function load(
     table: GroupTable,
@@ -221,8 +221,8 @@ describe("loading a chunk of groups", () => {
     const writer = new ByteWriter();
     writer.u32(chunkIndex);
     writer.u16(count);
-    for (const [slot, key, ticket] of groups) {
-      writer.u16(slot);
+    for (const [position, key, ticket] of groups) {
+      writer.u16(position);
       for (const word of [key, 0, 0, 0]) writer.u32(word);
       writer.u48(ticket);
     }
@@ -232,7 +232,7 @@ describe("loading a chunk of groups", () => {
   it.each<[string, number, readonly Written[], number | undefined]>([
     ["with the highest chunk index", 65_535, [[0, 2, 0]], undefined],
     [
-      "with the first and the last slot",
+      "with the first and the last position",
       1,
       [
         [0, 2, 0],
@@ -261,9 +261,9 @@ describe("loading a chunk of groups", () => {
       ],
       1,
     ],
-    ["with a slot out of range", 1, [[256, 2, 0]], undefined],
+    ["with a position out of range", 1, [[256, 2, 0]], undefined],
     [
-      "with a duplicate slot",
+      "with a duplicate position",
       1,
       [
         [3, 2, 0],
@@ -272,7 +272,7 @@ describe("loading a chunk of groups", () => {
       undefined,
     ],
     [
-      "with slots out of order",
+      "with positions out of order",
       1,
       [
         [3, 2, 0],

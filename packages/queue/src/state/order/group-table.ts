@@ -44,13 +44,13 @@ export const UNTIL_LEASE_ENDS = 0x4000_0000_0000;
 
 class GroupChunk implements Unit {
   readonly key: number;
-  /** The chunk's index in the table. Slot i holds the group with number `index * 256 + i + 1`. */
+  /** The chunk's index in the table. Position i holds the group with number `index * 256 + i + 1`. */
   readonly index: number;
   readonly #queueId: number;
   /** The number of words per group. */
   readonly stride: number;
   readonly words: Uint32Array;
-  /** A bitmap of the slots that are in use. */
+  /** A bitmap of the positions that are in use. */
   readonly taken: Uint32Array = new Uint32Array(CHUNK_GROUPS / 32);
   /** The time until which each group is parked, or 0. */
   parked: TimerColumn | undefined = undefined;
@@ -70,18 +70,18 @@ class GroupChunk implements Unit {
     this.words = new Uint32Array(CHUNK_GROUPS * of.stride);
   }
 
-  isTaken(slot: number): boolean {
-    return ((this.taken[slot >>> 5] ?? 0) & (1 << (slot & 31))) !== 0;
+  isTaken(position: number): boolean {
+    return ((this.taken[position >>> 5] ?? 0) & (1 << (position & 31))) !== 0;
   }
 
-  setTaken(slot: number, taken: boolean): void {
-    const bit = 1 << (slot & 31);
-    const bits = this.taken[slot >>> 5] ?? 0;
-    this.taken[slot >>> 5] = taken ? bits | bit : bits & ~bit;
+  setTaken(position: number, taken: boolean): void {
+    const bit = 1 << (position & 31);
+    const bits = this.taken[position >>> 5] ?? 0;
+    this.taken[position >>> 5] = taken ? bits | bit : bits & ~bit;
     this.count += taken ? 1 : -1;
   }
 
-  /** Returns the lowest free slot, or -1. */
+  /** Returns the lowest free position, or -1. */
   free(): number {
     for (let word = 0; word < this.taken.length; word++) {
       const bits = ~(this.taken[word] ?? 0);
@@ -94,13 +94,13 @@ class GroupChunk implements Unit {
     encodeFifoUnit(writer, FIFO_UNIT.groups, this.#queueId);
     writer.u32(this.index);
     writer.u16(this.count);
-    for (let slot = 0; slot < CHUNK_GROUPS; slot++) {
-      if (!this.isTaken(slot)) continue;
-      const at = slot * this.stride;
-      writer.u16(slot);
+    for (let position = 0; position < CHUNK_GROUPS; position++) {
+      if (!this.isTaken(position)) continue;
+      const at = position * this.stride;
+      writer.u16(position);
       for (let word = 0; word < KEY_WORDS; word++) writer.u32(this.words[at + word] ?? 0);
       const ticket = (this.words[at + TICKET] ?? 0) + (this.words[at + TICKET + 1] ?? 0) * HIGH;
-      const parkedUntil = this.parked?.get(slot) ?? 0;
+      const parkedUntil = this.parked?.get(position) ?? 0;
       writer.u48(parkedUntil > 0 ? PARKED + parkedUntil : ticket);
     }
   }
@@ -163,25 +163,25 @@ export class GroupTable implements KeyOwner {
     const found = this.find(key);
     if (found !== 0) return found;
     assert(this.#count < FIFO_GROUPS_MAX, "the queue has run out of message group numbers");
-    const chunk = this.#chunkWithFreeSlot();
-    const slot = chunk.free();
+    const chunk = this.#chunkWithFreePosition();
+    const position = chunk.free();
     this.#touch(chunk);
-    this.#put(chunk, slot, key);
-    return chunk.index * CHUNK_GROUPS + slot + 1;
+    this.#put(chunk, position, key);
+    return chunk.index * CHUNK_GROUPS + position + 1;
   }
 
-  #put(chunk: GroupChunk, slot: number, key: Key): void {
-    chunk.setTaken(slot, true);
-    const at = slot * this.#stride;
+  #put(chunk: GroupChunk, position: number, key: Key): void {
+    chunk.setTaken(position, true);
+    const at = position * this.#stride;
     for (let word = 0; word < KEY_WORDS; word++) chunk.words[at + word] = key[word] ?? 0;
     chunk.words.fill(0, at + KEY_WORDS, at + this.#stride);
     chunk.words[at + FIRST] = NO_REFERENCE;
     chunk.words[at + LAST] = NO_REFERENCE;
     this.#count += 1;
-    this.#index.set(key, chunk.index * CHUNK_GROUPS + slot);
+    this.#index.set(key, chunk.index * CHUNK_GROUPS + position);
   }
 
-  #chunkWithFreeSlot(): GroupChunk {
+  #chunkWithFreePosition(): GroupChunk {
     for (;;) {
       const chunk = this.#chunks[this.#firstFreeChunk];
       if (chunk === undefined) {
@@ -332,10 +332,10 @@ export class GroupTable implements KeyOwner {
     this.#setParked(chunk, (group - 1) & (CHUNK_GROUPS - 1), time);
   }
 
-  #setParked(chunk: GroupChunk, slot: number, time: number): void {
+  #setParked(chunk: GroupChunk, position: number, time: number): void {
     chunk.parked ??= new TimerColumn(chunk.index * CHUNK_GROUPS + 1, CHUNK_GROUPS);
-    this.#parkedCount += Math.sign(time) - Math.sign(chunk.parked.get(slot));
-    chunk.parked.set(slot, time);
+    this.#parkedCount += Math.sign(time) - Math.sign(chunk.parked.get(position));
+    chunk.parked.set(position, time);
     chunk.parked.updateHeap(this.#parked);
   }
 
@@ -344,8 +344,8 @@ export class GroupTable implements KeyOwner {
     for (let index = (from - 1) >>> 8; index < this.#chunks.length; index++) {
       const column = this.#chunks[index]?.parked;
       if (column === undefined || column.first < 0) continue;
-      for (let slot = Math.max(0, from - column.key); slot < CHUNK_GROUPS; slot++)
-        if (column.get(slot) > 0) return column.key + slot;
+      for (let position = Math.max(0, from - column.key); position < CHUNK_GROUPS; position++)
+        if (column.get(position) > 0) return column.key + position;
     }
     return 0;
   }
@@ -354,8 +354,8 @@ export class GroupTable implements KeyOwner {
   *all(): Iterable<number> {
     for (const chunk of this.#chunks) {
       if (chunk === undefined) continue;
-      for (let slot = 0; slot < CHUNK_GROUPS; slot++) {
-        if (chunk.isTaken(slot)) yield chunk.index * CHUNK_GROUPS + slot + 1;
+      for (let position = 0; position < CHUNK_GROUPS; position++) {
+        if (chunk.isTaken(position)) yield chunk.index * CHUNK_GROUPS + position + 1;
       }
     }
   }
@@ -390,18 +390,19 @@ export class GroupTable implements KeyOwner {
     const key: Key = new Uint32Array(KEY_WORDS);
     let least = 0;
     for (let i = 0; i < count; i++) {
-      const slot = reader.u16();
+      const position = reader.u16();
       for (let word = 0; word < KEY_WORDS; word++) key[word] = reader.u32();
       const ticket = reader.u48();
-      if (!reader.ok || slot < least || slot >= CHUNK_GROUPS || this.find(key) !== 0) return false;
-      least = slot + 1;
-      this.#put(chunk, slot, key);
+      if (!reader.ok || position < least || position >= CHUNK_GROUPS || this.find(key) !== 0)
+        return false;
+      least = position + 1;
+      this.#put(chunk, position, key);
       if (ticket > PARKED) {
-        this.#setParked(chunk, slot, ticket - PARKED);
+        this.#setParked(chunk, position, ticket - PARKED);
         continue;
       }
-      chunk.words[slot * this.#stride + TICKET] = ticket;
-      chunk.words[slot * this.#stride + TICKET + 1] = Math.floor(ticket / HIGH);
+      chunk.words[position * this.#stride + TICKET] = ticket;
+      chunk.words[position * this.#stride + TICKET + 1] = Math.floor(ticket / HIGH);
     }
     return reader.remaining === 0;
   }

@@ -1,5 +1,5 @@
 /**
- * Writes rows of a page's base plane (see page-layout.ts) to a checkpoint. Each is stored as its slot number and its
+ * Writes rows of a page's base plane (see page-layout.ts) to a checkpoint. Each is stored as its position and its
  * six words, with zero in place of the link in word 4, which differs between replicas.
  */
 import type { ByteWriter } from "@kqueuey/base";
@@ -11,15 +11,15 @@ const ENCODED_ROW_BYTES = 2 + 4 * WORDS;
 const scratch = new Uint8Array(512 * ENCODED_ROW_BYTES);
 const scratchView = new DataView(scratch.buffer);
 
-/** Writes the rows of the slots `first` to `last`, all of which must be live. */
+/** Writes the rows of the positions `first` to `last`, all of which must be live. */
 export function writeBaseRows(
   writer: ByteWriter,
-  page: { readonly base: Uint32Array; row(slot: number): number },
+  page: { readonly base: Uint32Array; row(position: number): number },
   first: number,
   last: number,
 ): void {
   const { base } = page;
-  // Consecutive live slots have consecutive rows, even in a packed page.
+  // Consecutive live positions have consecutive rows, even in a packed page.
   let from = page.row(first) * WORDS;
   if (first === last) {
     writer.u16(first);
@@ -30,8 +30,8 @@ export function writeBaseRows(
   // A backlog consists of long ranges, for which one copy is faster than a call of the writer for each word.
   const view = scratchView;
   let at = 0;
-  for (let slot = first; slot <= last; slot++, from += WORDS, at += ENCODED_ROW_BYTES) {
-    view.setUint16(at, slot, true);
+  for (let position = first; position <= last; position++, from += WORDS, at += ENCODED_ROW_BYTES) {
+    view.setUint16(at, position, true);
     view.setUint32(at + 2, base[from] ?? 0, true);
     view.setUint32(at + 6, base[from + 1] ?? 0, true);
     view.setUint32(at + 10, base[from + 2] ?? 0, true);

@@ -23,22 +23,22 @@ export const GRACES_MASK = 0xf0;
 export interface MarkedPage {
   readonly rowCount: number;
   marks: Uint8Array | undefined;
-  row(slot: number): number;
+  row(position: number): number;
 }
 
 /** Returns the marks of a message. */
-export function marksOf(page: MarkedPage, slot: number): number {
-  return page.marks?.[page.row(slot)] ?? 0;
+export function marksOf(page: MarkedPage, position: number): number {
+  return page.marks?.[page.row(position)] ?? 0;
 }
 
 /** Replaces the marks of a message. */
-export function setMarks(page: MarkedPage, slot: number, marks: number): void {
+export function setMarks(page: MarkedPage, position: number, marks: number): void {
   if (page.marks === undefined && marks === 0) return;
   page.marks ??= new Uint8Array(page.rowCount);
-  page.marks[page.row(slot)] = marks;
+  page.marks[page.row(position)] = marks;
 }
 
 /** Clears the marks of a message that are not in `mask`. */
-export function keepMarks(page: MarkedPage, slot: number, mask: number): void {
-  if (page.marks !== undefined) setMarks(page, slot, marksOf(page, slot) & mask);
+export function keepMarks(page: MarkedPage, position: number, mask: number): void {
+  if (page.marks !== undefined) setMarks(page, position, marksOf(page, position) & mask);
 }

@@ -1,32 +1,32 @@
 /**
  * The layout of a page's lease plane: the typed array that holds the lease of each message in the page. It has five
- * words per slot (message) and is allocated with the first lease or delay in the page.
+ * words per position (message) and is allocated with the first lease or delay in the page.
  *
  *     0  fencing token, relative to the page's base
  *     1  lease duration in ms (26 bits) | receive count (6 bits; 63: see the queue's table) << 26
  *     2  time of the first receive in wall-clock ms, relative to the page's base
- *     3  next slot in the page's list of deadlines (while leased or delayed)
- *     4  previous slot in that bucket or list
+ *     3  next position in the page's list of deadlines (while leased or delayed)
+ *     4  previous position in that bucket or list
  *
  * For a message in transit to another Raft group, word 0 is its number in the queue's outbox, the duration is a tag
- * (see outbox.ts), and words 3 and 4 are the target queue. A slot's words are undefined until written.
+ * (see outbox.ts), and words 3 and 4 are the target queue. A position's words are undefined until written.
  *
  * Tokens and times have 48 bits but are close together within a page, so each column stores offsets from a base that
  * its first value sets. A value can be too far from the base after a wall-clock jump, or when a counter advanced by
- * 2^31. The column is then widened by 16 bits per slot, which keeps it exact. Base and width depend on history and may
- * differ on a restored replica, so only the decoded values may influence replicated state.
+ * 2^31. The column is then widened by 16 bits per position, which keeps it exact. Base and width depend on history and
+ * may differ on a restored replica, so only the decoded values may influence replicated state.
  */
 import type { ByteReader } from "@kqueuey/base";
 
-/** The number of words per slot. */
+/** The number of words per position. */
 export const LEASE_WORDS = 5;
 /** The word that holds the fencing token. */
 export const TOKEN_WORD = 0;
 /** The word that holds the time of the first receive. */
 export const FIRST_RECEIVED_WORD = 2;
-/** The word that links to the next slot in the page's list of deadlines. */
+/** The word that links to the next position in the page's list of deadlines. */
 export const NEXT_WORD = 3;
-/** The word that links to the previous slot in the page's list of deadlines. */
+/** The word that links to the previous position in the page's list of deadlines. */
 export const PREVIOUS_WORD = 4;
 /** A receive count of 63 or more is stored in the queue's `countsInTable`. */
 export const COUNT_IN_TABLE = 63;
@@ -64,12 +64,12 @@ export function isNear(distance: number): boolean {
 /** Widens a column: replaces its offsets with the low 32 bits of the values, and returns their high 16 bits. */
 export function widenColumn(plane: Uint32Array, word: number, base: number): Uint16Array {
   const highs = new Uint16Array(plane.length / LEASE_WORDS);
-  for (let slot = 0; slot < highs.length; slot++) {
-    const at = slot * LEASE_WORDS + word;
+  for (let position = 0; position < highs.length; position++) {
+    const at = position * LEASE_WORDS + word;
     const distance = plane[at] ?? 0;
     const number = distance === 0 ? 0 : base + distance;
     plane[at] = number;
-    highs[slot] = Math.floor(number / HIGH);
+    highs[position] = Math.floor(number / HIGH);
   }
   return highs;
 }

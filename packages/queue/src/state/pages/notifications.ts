@@ -20,21 +20,24 @@ export interface NotificationPage {
   readonly used: number;
   readonly rowCount: number;
   notifications: Uint32Array | undefined;
-  row(slot: number): number;
+  row(position: number): number;
   /** It is 0 for a deleted message. */
-  state(slot: number): number;
+  state(position: number): number;
 }
 
 /** Returns the notification of a message, or undefined if the message has no envelope. */
-export function notificationOf(page: NotificationPage, slot: number): Notification | undefined {
-  const row = notificationRow(page, slot);
+export function notificationOf(page: NotificationPage, position: number): Notification | undefined {
+  const row = notificationRow(page, position);
   return row?.distance === NO_ENVELOPE ? undefined : row;
 }
 
 /** Returns the row of a message, or undefined if it is all zero. */
-export function notificationRow(page: NotificationPage, slot: number): Notification | undefined {
+export function notificationRow(
+  page: NotificationPage,
+  position: number,
+): Notification | undefined {
   if (page.notifications === undefined) return undefined;
-  const at = page.row(slot) * NOTIFICATION_WORDS;
+  const at = page.row(position) * NOTIFICATION_WORDS;
   const word = page.notifications[at + 1] ?? 0;
   if (word === 0) return undefined;
   const subscription = (page.notifications[at] ?? 0) + (word & 0xffff) * HIGH;
@@ -44,12 +47,12 @@ export function notificationRow(page: NotificationPage, slot: number): Notificat
 /** Gives a new message its notification, if it has one. */
 export function setNotification(
   page: NotificationPage,
-  slot: number,
+  position: number,
   value: Notification | undefined,
 ): void {
   if (value === undefined) return;
   page.notifications ??= new Uint32Array(page.rowCount * NOTIFICATION_WORDS);
-  const at = page.row(slot) * NOTIFICATION_WORDS;
+  const at = page.row(position) * NOTIFICATION_WORDS;
   page.notifications[at] = value.subscription;
   page.notifications[at + 1] =
     Math.floor(value.subscription / HIGH) | (checkField(value.distance, 16) << 16);
@@ -57,22 +60,22 @@ export function setNotification(
 
 /** Whether a live message of the page has a row in the plane. */
 export function hasNotifications(page: NotificationPage): boolean {
-  for (let slot = 0; slot < page.used && page.notifications !== undefined; slot++)
-    if (page.state(slot) !== 0 && notificationRow(page, slot) !== undefined) return true;
+  for (let position = 0; position < page.used && page.notifications !== undefined; position++)
+    if (page.state(position) !== 0 && notificationRow(page, position) !== undefined) return true;
   return false;
 }
 
 /** Returns what the envelope of a message is rendered from, or undefined if it has none. */
 export function envelopeOriginOf(
-  page: NotificationPage & Record<"originQueue" | "originSequence", (slot: number) => number>,
-  slot: number,
+  page: NotificationPage & Record<"originQueue" | "originSequence", (position: number) => number>,
+  position: number,
 ): EnvelopeOrigin | undefined {
-  const notification = notificationOf(page, slot);
+  const notification = notificationOf(page, position);
   if (notification === undefined) return undefined;
   const { subscription, distance } = notification;
   return {
-    topic: page.originQueue(slot),
-    sequence: page.originSequence(slot) - distance,
+    topic: page.originQueue(position),
+    sequence: page.originSequence(position) - distance,
     subscription,
   };
 }

@@ -1,8 +1,8 @@
 /**
  * Shrinks sparse pages of the message index. A page lives as long as its last message, so a page that accepts no more
  * messages and has few live ones is packed. Its planes (typed arrays) then keep one row per live message, and a table
- * maps slots to rows. Packing is local to a replica and changes neither slots, sequence numbers nor the checkpoint
- * encoding.
+ * maps positions to rows. Packing is local to a replica and changes neither positions, sequence numbers nor the
+ * checkpoint encoding.
  */
 
 import { LEASE_WORDS } from "./lease-plane.ts";
@@ -10,13 +10,13 @@ import { NOTIFICATION_WORDS } from "./notifications.ts";
 import type { Page } from "./page.ts";
 import { BASE_WORDS, ORIGIN_WORDS, STATE, TREE_WORDS } from "./page-layout.ts";
 
-/** By default, a page is packed when it has at least this many slots per live message. */
-export const SPARSE_SLOTS = 8;
+/** By default, a page is packed when it has at least this many positions per live message. */
+export const SPARSE_POSITIONS = 8;
 
-/** Returns the live message count at which a page of `size` slots is first packed, or 0 for never. */
-export function firstPackedAt(size: number, sparseSlots: number): number {
+/** Returns the live message count at which a page of `size` positions is first packed, or 0 for never. */
+export function firstPackedAt(size: number, sparsePositions: number): number {
   // Row numbers have 8 bits, and row 0 is reserved.
-  return Math.min(255, Math.floor(size / sparseSlots));
+  return Math.min(255, Math.floor(size / sparsePositions));
 }
 
 /** Shrinks the page's planes to the rows of its live messages. No operation on those messages may be in progress. */
@@ -24,10 +24,10 @@ export function packPage(page: Page): void {
   const rows = new Uint8Array(page.size);
   /** The old row for each new row. */
   const from = [0];
-  for (let slot = 0; slot < page.used; slot++) {
-    if (page.state(slot) === STATE.dead) continue;
-    rows[slot] = from.length;
-    from.push(page.row(slot));
+  for (let position = 0; position < page.used; position++) {
+    if (page.state(position) === STATE.dead) continue;
+    rows[position] = from.length;
+    from.push(page.row(position));
   }
   const pick = (plane: Uint32Array | undefined, words: number): Uint32Array | undefined =>
     plane && pickRows(plane, new Uint32Array(from.length * words), from);

@@ -26,11 +26,13 @@ import { encodeRuns, type RunPage } from "./run-encoding.ts";
 
 /** The unit version of a page without failure reasons. */
 export const PAGE_UNIT_VERSION = 2;
-/** The unit version of a page with failure reasons, each of which follows its slot. */
+/** The unit version of a page with failure reasons, each of which follows its position. */
 const FAILED_PAGE_UNIT_VERSION = 3;
-/** The unit version of a page with job records. Each slot then ends with a byte that says whether one follows. */
+/** The unit version of a page with job records. Each position then ends with a byte that says whether one follows. */
 export const JOB_PAGE_UNIT_VERSION = 4;
-/** The unit version of a page with notifications. Each slot then has that byte too, and ends with its notification. */
+/**
+ * The unit version of a page with notifications. Each position then has that byte too, and ends with its notification.
+ */
 export const NOTIFICATION_PAGE_UNIT_VERSION = 5;
 /** The unit version of a page that has runs instead of a row for each message. See page-runs.ts. */
 export const RUN_PAGE_UNIT_VERSION = 6;
@@ -45,21 +47,21 @@ interface StoredPage extends MarkedPage, NotificationPage, RunPage {
   readonly origin: Uint32Array | undefined;
   readonly jobs: PageJobs | undefined;
   readonly receivers: (Receiver | undefined)[] | undefined;
-  token(slot: number): number;
-  leaseMsAndCount(slot: number): number;
-  firstReceived(slot: number): number;
-  receiveCount(slot: number): number;
-  targetQueue(slot: number): number;
-  failure(slot: number): string;
-  job(slot: number): Job | undefined;
+  token(position: number): number;
+  leaseMsAndCount(position: number): number;
+  firstReceived(position: number): number;
+  receiveCount(position: number): number;
+  targetQueue(position: number): number;
+  failure(position: number): string;
+  job(position: number): Job | undefined;
 }
 
 /** The oldest unit version that can hold the page as rows, so that older builds can read it whenever possible. */
 export function pageUnitVersion(page: StoredPage): number {
   if (hasNotifications(page)) return NOTIFICATION_PAGE_UNIT_VERSION;
   if ((page.jobs?.count ?? 0) > 0) return JOB_PAGE_UNIT_VERSION;
-  for (let slot = 0; slot < page.used && page.queue.failures.size > 0; slot++) {
-    if (page.state(slot) !== STATE.dead && (page.flags(slot) & FLAG_FAILED) !== 0)
+  for (let position = 0; position < page.used && page.queue.failures.size > 0; position++) {
+    if (page.state(position) !== STATE.dead && (page.flags(position) & FLAG_FAILED) !== 0)
       return FAILED_PAGE_UNIT_VERSION;
   }
   return PAGE_UNIT_VERSION;
@@ -77,8 +79,8 @@ export function encodePage(writer: ByteWriter, page: StoredPage, allowsRuns: boo
 
 /** Whether any live message of the page has marks. */
 export function hasMarks(page: StoredPage): boolean {
-  for (let slot = 0; slot < page.used && page.marks !== undefined; slot++)
-    if (marksOf(page, slot) !== 0 && page.state(slot) !== STATE.dead) return true;
+  for (let position = 0; position < page.used && page.marks !== undefined; position++)
+    if (marksOf(page, position) !== 0 && page.state(position) !== STATE.dead) return true;
   return false;
 }
 
@@ -108,36 +110,41 @@ function encodeAsRows(
 ): void {
   encodePageHeader(writer, page, isMarked ? MARKED_PAGE_UNIT_VERSION : version);
   if (isMarked) writer.u8(version);
-  for (let slot = 0; slot < page.used; slot++) {
-    if (page.state(slot) === STATE.dead) continue;
-    const first = slot;
+  for (let position = 0; position < page.used; position++) {
+    if (page.state(position) === STATE.dead) continue;
+    const first = position;
     // Messages that have only been sent consist of their base rows, so they are written together.
-    const last = version < JOB_PAGE_UNIT_VERSION ? page.used - 1 : slot;
-    while (slot < last && page.flags(slot) === STATE.fresh && isReady(page.state(slot + 1))) slot++;
-    writeBaseRows(writer, page, first, slot);
-    encodeDetails(writer, page, slot);
-    if (version >= JOB_PAGE_UNIT_VERSION) encodeOptionalJob(writer, page.job(slot));
-    if (version > JOB_PAGE_UNIT_VERSION) writeNotification(writer, notificationRow(page, slot));
-    if (isMarked && (page.flags(slot) & FLAG_LEASE) !== 0) writer.u8(marksOf(page, slot));
+    const last = version < JOB_PAGE_UNIT_VERSION ? page.used - 1 : position;
+    while (
+      position < last &&
+      page.flags(position) === STATE.fresh &&
+      isReady(page.state(position + 1))
+    )
+      position++;
+    writeBaseRows(writer, page, first, position);
+    encodeDetails(writer, page, position);
+    if (version >= JOB_PAGE_UNIT_VERSION) encodeOptionalJob(writer, page.job(position));
+    if (version > JOB_PAGE_UNIT_VERSION) writeNotification(writer, notificationRow(page, position));
+    if (isMarked && (page.flags(position) & FLAG_LEASE) !== 0) writer.u8(marksOf(page, position));
   }
 }
 
-function encodeDetails(writer: ByteWriter, page: StoredPage, slot: number): void {
-  const flags = page.flags(slot);
+function encodeDetails(writer: ByteWriter, page: StoredPage, position: number): void {
+  const flags = page.flags(position);
   if ((flags & FLAG_LEASE) !== 0) {
     // Write absolute values instead of offsets, so that equal states produce equal bytes.
-    writer.u48(page.token(slot));
-    writer.u32(page.leaseMsAndCount(slot));
-    writer.u48(page.firstReceived(slot));
-    if (page.leaseMsAndCount(slot) >>> LEASE_MS_BITS === COUNT_IN_TABLE) {
-      writer.u32(page.receiveCount(slot));
+    writer.u48(page.token(position));
+    writer.u32(page.leaseMsAndCount(position));
+    writer.u48(page.firstReceived(position));
+    if (page.leaseMsAndCount(position) >>> LEASE_MS_BITS === COUNT_IN_TABLE) {
+      writer.u32(page.receiveCount(position));
     }
-    if ((flags & STATE_MASK) === STATE.outbox) writer.u48(page.targetQueue(slot));
+    if ((flags & STATE_MASK) === STATE.outbox) writer.u48(page.targetQueue(position));
   }
   if ((flags & FLAG_ORIGIN) !== 0) {
     for (let word = 0; word < ORIGIN_WORDS; word++) {
-      writer.u32(page.origin?.[page.row(slot) * ORIGIN_WORDS + word] ?? 0);
+      writer.u32(page.origin?.[page.row(position) * ORIGIN_WORDS + word] ?? 0);
     }
   }
-  if ((flags & FLAG_FAILED) !== 0) writer.text(page.failure(slot));
+  if ((flags & FLAG_FAILED) !== 0) writer.text(page.failure(position));
 }

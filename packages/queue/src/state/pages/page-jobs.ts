@@ -20,7 +20,7 @@ const BYTES = {
   followUp: 600,
 } as const;
 
-/** The job records of a page, by slot. */
+/** The job records of a page, by position. */
 export class PageJobs {
   /** The number of messages that have a record. */
   count = 0;
@@ -44,41 +44,41 @@ export class PageJobs {
   }
 
   /** Returns a message's record without its time to live. Unlike `get`, it never allocates. */
-  options(slot: number): Omit<Job, "ttlMs" | "expiresAt"> | undefined {
-    return this.#records[slot];
+  options(position: number): Omit<Job, "ttlMs" | "expiresAt"> | undefined {
+    return this.#records[position];
   }
 
-  expiresAt(slot: number): number {
-    return Math.abs(this.expiries?.get(slot) ?? 0);
+  expiresAt(position: number): number {
+    return Math.abs(this.expiries?.get(position) ?? 0);
   }
 
-  get(slot: number): Job | undefined {
-    const record = this.#records[slot];
+  get(position: number): Job | undefined {
+    const record = this.#records[position];
     if (record === undefined) return undefined;
-    const expiresAt = this.expiresAt(slot);
-    const ttlMs = this.#ttls?.[slot] || record.ttlMs;
+    const expiresAt = this.expiresAt(position);
+    const ttlMs = this.#ttls?.[position] || record.ttlMs;
     const isExact = expiresAt === record.expiresAt && ttlMs === record.ttlMs;
     return isExact ? record : { ...record, ttlMs, expiresAt };
   }
 
   /** Stores or removes a message's record, and returns the change of `bytes`. */
-  set(slot: number, job: Job | undefined): number {
+  set(position: number, job: Job | undefined): number {
     const bytesBefore = this.bytes;
-    const former = this.#records[slot];
+    const former = this.#records[position];
     if (former !== undefined) this.#account(former, -1);
     const record = job && this.#share(job);
     if (record !== undefined) this.#account(record, 1);
-    this.#records[slot] = record;
+    this.#records[position] = record;
     if (job?.ttlMs !== record?.ttlMs) this.#ttls ??= new Uint32Array(this.#records.length);
-    if (this.#ttls !== undefined) this.#ttls[slot] = job?.ttlMs ?? 0;
+    if (this.#ttls !== undefined) this.#ttls[position] = job?.ttlMs ?? 0;
     const expiresAt = job?.expiresAt ?? 0;
-    if (expiresAt !== this.expiresAt(slot)) this.#setTimer(slot, expiresAt);
+    if (expiresAt !== this.expiresAt(position)) this.#setTimer(position, expiresAt);
     return this.bytes - bytesBefore;
   }
 
   /** Stops a message's timer. The message keeps its `expiresAt`. */
-  stopTimer(slot: number): void {
-    this.#setTimer(slot, -this.expiresAt(slot));
+  stopTimer(position: number): void {
+    this.#setTimer(position, -this.expiresAt(position));
   }
 
   #account(record: Job, sign: 1 | -1): void {
@@ -98,9 +98,9 @@ export class PageJobs {
     return job;
   }
 
-  #setTimer(slot: number, time: number): void {
+  #setTimer(position: number, time: number): void {
     this.expiries ??= new TimerColumn(this.#firstSequence, this.#records.length);
-    this.expiries.set(slot, time);
+    this.expiries.set(position, time);
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * The layout of a page. Slot i holds the message with sequence number `firstSequence + i`. There is no object
- * per message: a slot is a row of 32-bit words in each of several typed arrays, called planes.
+ * The layout of a page. Position i holds the message with sequence number `firstSequence + i`. There is no object
+ * per message: a position is a row of 32-bit words in each of several typed arrays, called planes.
  *
  * base plane, 24 bytes, always present:
  *     0  log index of the body's entry, low 32 bits
@@ -28,8 +28,8 @@
  *
  * notification plane, 8 bytes, in pages that hold a copy with an SNS envelope: see notifications.ts.
  *
- * A plane has one row per slot or, once the page is packed, one per message that was live at that time: see packing.ts.
- * References, links and ready bitmaps always use slot numbers.
+ * A plane has one row per position or, once the page is packed, one per message that was live at that time: see
+ * packing.ts. References, links and ready bitmaps always use positions.
  *
  * A value that exceeds its field would overwrite a neighbour, so setters call `checkField`. Commands cannot fail that
  * check, because they are validated against limits that fit the fields: see page-layout.test.ts.
@@ -38,7 +38,8 @@
 import { assert } from "@kqueuey/base";
 
 /**
- * The state of a slot. "fresh" and "redelivered" are the two ready states: never received here, and received before.
+ * The state of a position. "fresh" and "redelivered" are the two ready states: never received here, and received
+ * before.
  */
 export const STATE = {
   dead: 0,
@@ -49,11 +50,11 @@ export const STATE = {
   outbox: 5,
 } as const;
 
-/** Extracts the state from a slot's flags. */
+/** Extracts the state from a position's flags. */
 export const STATE_MASK = 7;
-/** The slot's lease words are valid: the message has a receive count and possibly a token. */
+/** The position's lease words are valid: the message has a receive count and possibly a token. */
 export const FLAG_LEASE = 8;
-/** The slot's origin words are valid: the message was moved here, unless its origin queue is 0. */
+/** The position's origin words are valid: the message was moved here, unless its origin queue is 0. */
 export const FLAG_ORIGIN = 16;
 /** A retried FIFO receive attempt reissued the lease, so it can no longer be undone as undelivered. */
 export const FLAG_REISSUED = 32;
@@ -66,9 +67,9 @@ export const BASE_WORDS = 6;
 /** The number of words per row of the origin plane. */
 export const ORIGIN_WORDS = 7;
 /** The smallest page size. Page sizes are powers of two. */
-export const PAGE_SLOTS_MIN = 16;
+export const PAGE_POSITIONS_MIN = 16;
 /** The largest page size. */
-export const PAGE_SLOTS_MAX = 512;
+export const PAGE_POSITIONS_MAX = 512;
 /** The number of words per row of the tree plane. */
 export const TREE_WORDS = 3;
 /** The maximum number of seconds between a page's base second and the enqueue time of one of its messages. */
@@ -84,7 +85,7 @@ export function checkField(value: number, bits: number): number {
   return value;
 }
 
-/** Whether a slot state is one of the two ready states, fresh or redelivered. */
-export function isReady(slotState: number): boolean {
-  return slotState === STATE.fresh || slotState === STATE.redelivered;
+/** Whether a state is one of the two ready states, fresh or redelivered. */
+export function isReady(positionState: number): boolean {
+  return positionState === STATE.fresh || positionState === STATE.redelivered;
 }

@@ -32,13 +32,13 @@ export class PageList<Owner extends PageOwner = PageOwner> {
     return this.#pages.length * 16 + this.#fresh.bytes + this.#redelivered.bytes;
   }
 
-  /** Returns the page at a zero-based position. */
-  at(position: number): Page<Owner> | undefined {
-    return this.#pages[this.#head + position];
+  /** Returns the page at a zero-based index. */
+  at(index: number): Page<Owner> | undefined {
+    return this.#pages[this.#head + index];
   }
 
-  /** Returns the position of the first page that may hold a message after `sequence`. */
-  positionAfter(sequence: number): number {
+  /** Returns the index of the first page that may hold a message after `sequence`. */
+  indexAfter(sequence: number): number {
     let low = 0;
     let high = this.length;
     while (low < high) {
@@ -78,27 +78,27 @@ export class PageList<Owner extends PageOwner = PageOwner> {
 
   /** Returns the page whose range contains `sequence`, or undefined. */
   find(sequence: number): Page<Owner> | undefined {
-    const position = this.#search(sequence);
-    if (position < this.#head) return undefined;
-    const page = must(this.#pages[position], "a page at the position found");
+    const index = this.#search(sequence);
+    if (index < this.#head) return undefined;
+    const page = must(this.#pages[index], "a page at the index found");
     return sequence < page.firstSequence + page.used ? page : undefined;
   }
 
   remove(page: Page<Owner>): void {
-    const position = this.#positionOf(page);
-    if (position === this.#head) {
-      this.#fresh.clear(position);
-      this.#redelivered.clear(position);
+    const index = this.#indexOf(page);
+    if (index === this.#head) {
+      this.#fresh.clear(index);
+      this.#redelivered.clear(index);
       // Drop the reference, or the page's memory could stay reachable for as long as the queue exists.
-      this.#pages[position] = undefined;
+      this.#pages[index] = undefined;
       this.#head += 1;
       if (shouldCompact(this.#head, this.#pages.length)) this.#compact();
       return;
     }
-    this.#pages.splice(position, 1);
-    this.#firsts.splice(position, 1);
-    this.#fresh.remove(position);
-    this.#redelivered.remove(position);
+    this.#pages.splice(index, 1);
+    this.#firsts.splice(index, 1);
+    this.#fresh.remove(index);
+    this.#redelivered.remove(index);
   }
 
   /** Empties the list and returns its pages. */
@@ -115,21 +115,21 @@ export class PageList<Owner extends PageOwner = PageOwner> {
   /** Records whether the page has ready messages of one class (redelivered or fresh). */
   setReady(page: Page<Owner>, redelivered: boolean, ready: boolean): void {
     const bits = redelivered ? this.#redelivered : this.#fresh;
-    const position = this.#positionOf(page);
-    if (ready) bits.set(position);
-    else bits.clear(position);
+    const index = this.#indexOf(page);
+    if (ready) bits.set(index);
+    else bits.clear(index);
   }
 
   /** Returns the first page that has ready messages of one class (redelivered or fresh). */
   firstReady(redelivered: boolean): Page<Owner> | undefined {
-    const position = (redelivered ? this.#redelivered : this.#fresh).first();
-    return position < 0 ? undefined : this.#pages[position];
+    const index = (redelivered ? this.#redelivered : this.#fresh).first();
+    return index < 0 ? undefined : this.#pages[index];
   }
 
-  #positionOf(page: Page<Owner>): number {
-    const position = this.#search(page.firstSequence);
-    assert(this.#pages[position] === page, "the page must belong to this queue");
-    return position;
+  #indexOf(page: Page<Owner>): number {
+    const index = this.#search(page.firstSequence);
+    assert(this.#pages[index] === page, "the page must belong to this queue");
+    return index;
   }
 
   /** Returns the last index whose first sequence number is at most `sequence`, or `#head - 1` if there is none. */
@@ -152,10 +152,10 @@ export class PageList<Owner extends PageOwner = PageOwner> {
     this.#head = 0;
     this.#fresh.reset();
     this.#redelivered.reset();
-    this.#pages.forEach((page, position) => {
+    this.#pages.forEach((page, index) => {
       if (page === undefined) return;
-      if (page.freshCount > 0) this.#fresh.set(position);
-      if (page.redeliveredCount > 0) this.#redelivered.set(position);
+      if (page.freshCount > 0) this.#fresh.set(index);
+      if (page.redeliveredCount > 0) this.#redelivered.set(index);
     });
   }
 }
@@ -173,21 +173,21 @@ class BitSet {
     return this.#words.byteLength;
   }
 
-  set(position: number): void {
-    const word = position >>> 5;
+  set(index: number): void {
+    const word = index >>> 5;
     if (word >= this.#words.length) {
       const grown = new Uint32Array((word + 1) * 2);
       grown.set(this.#words);
       this.#words = grown;
     }
-    this.#words[word] = (this.#words[word] ?? 0) | (1 << (position & 31));
+    this.#words[word] = (this.#words[word] ?? 0) | (1 << (index & 31));
     this.#hint = Math.min(this.#hint, word);
   }
 
-  clear(position: number): void {
-    const word = position >>> 5;
+  clear(index: number): void {
+    const word = index >>> 5;
     if (word >= this.#words.length) return;
-    this.#words[word] = (this.#words[word] ?? 0) & ~(1 << (position & 31));
+    this.#words[word] = (this.#words[word] ?? 0) & ~(1 << (index & 31));
   }
 
   /** Returns the lowest set bit, or -1. */
@@ -205,10 +205,10 @@ class BitSet {
   }
 
   /** Deletes a bit and shifts all higher bits down by one. */
-  remove(position: number): void {
+  remove(index: number): void {
     const words = this.#words;
-    const first = position >>> 5;
-    const below = (1 << (position & 31)) - 1;
+    const first = index >>> 5;
+    const below = (1 << (index & 31)) - 1;
     for (let word = first; word < words.length; word++) {
       const keep = word === first ? below : 0;
       const bits = words[word] ?? 0;

@@ -3,7 +3,7 @@ import { describe, expect, it } from "vitest";
 import { queueId } from "../../format/ids.ts";
 import { QueueState } from "../queue.ts";
 import type { Page } from "./page.ts";
-import { PagePool, referenceTo, slotOf } from "./page-pool.ts";
+import { PagePool, positionOf, referenceTo } from "./page-pool.ts";
 
 function setUp(): { pool: PagePool; allocate: (size: number) => Page } {
   const pool = new PagePool();
@@ -15,14 +15,17 @@ function setUp(): { pool: PagePool; allocate: (size: number) => Page } {
 
 describe("PagePool", () => {
   it.each([16, 32, 64, 128, 256, 512])(
-    "references resolve to the right page and slot in a page of %i slots",
+    "references resolve to the right page and position in a page of %i positions",
     (size) => {
       const { pool, allocate } = setUp();
       const pages = [allocate(512), allocate(size), allocate(16)];
       for (const page of pages) {
-        for (const slot of [0, page.size - 1]) {
-          const reference = referenceTo(page, slot);
-          expect([pool.pageOf(reference) === page, slotOf(reference)]).toEqual([true, slot]);
+        for (const position of [0, page.size - 1]) {
+          const reference = referenceTo(page, position);
+          expect([pool.pageOf(reference) === page, positionOf(reference)]).toEqual([
+            true,
+            position,
+          ]);
         }
       }
       expect([...pool.all()]).toEqual(pages);
@@ -34,7 +37,7 @@ describe("PagePool", () => {
     const [first, second] = [allocate(64), allocate(64)];
     pool.ensureLeasePlane(first);
     const { lease } = first;
-    for (let slot = 0; slot < 64; slot++) first.setReady(slot, slot % 2 === 1);
+    for (let position = 0; position < 64; position++) first.setReady(position, position % 2 === 1);
     pool.free(first);
     expect([...pool.all()]).toEqual([second]);
     // The table has two entries, and the free list has one.
@@ -74,7 +77,8 @@ describe("PagePool", () => {
     pages.push(allocate(16));
     for (const page of pages) pool.ensureLeasePlane(page);
     for (const page of pages) pool.free(page);
-    // A slot has 24 base bytes and 20 lease bytes, and a page has one bitmap each for fresh and redelivered messages.
+    // A position has 24 base bytes and 20 lease bytes, and a page has one bitmap each for fresh and redelivered
+    // messages.
     expect(pool.spareBytes).toBe(64 * (32 * 44 + 2 * 4) + (16 * 44 + 2 * 4));
   });
 });

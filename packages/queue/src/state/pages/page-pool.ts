@@ -2,10 +2,10 @@
 
 import { assert, must } from "@kqueuey/base";
 import { LEASE_WORDS } from "./lease-plane.ts";
-import { firstPackedAt, packPage, SPARSE_SLOTS } from "./packing.ts";
+import { firstPackedAt, packPage, SPARSE_POSITIONS } from "./packing.ts";
 import type { PageOwner, PageStart } from "./page.ts";
 import { Page } from "./page.ts";
-import { BASE_WORDS, PAGE_SLOTS_MAX, PAGE_SLOTS_MIN } from "./page-layout.ts";
+import { BASE_WORDS, PAGE_POSITIONS_MAX, PAGE_POSITIONS_MIN } from "./page-layout.ts";
 import type { PageRuns } from "./page-runs.ts";
 
 /** The maximum number of freed arrays of each kind that are kept per page size. */
@@ -33,16 +33,16 @@ export class PagePool<Owner extends PageOwner = PageOwner> {
   }));
   /** Pages that are waiting to be packed. Those that become empty first are skipped. */
   readonly #sparse: Page<Owner>[] = [];
-  readonly #sparseSlots: number;
+  readonly #sparsePositions: number;
 
-  constructor(sparseSlots: number = SPARSE_SLOTS) {
-    this.#sparseSlots = sparseSlots;
+  constructor(sparsePositions: number = SPARSE_POSITIONS) {
+    this.#sparsePositions = sparsePositions;
   }
 
   /** Allocates a page. Without `runs`, the contents of its rows are undefined until written. */
   allocate(start: PageStart<Owner>, runs?: PageRuns): Page<Owner> {
     const { size } = start;
-    assert(size >= PAGE_SLOTS_MIN && size <= PAGE_SLOTS_MAX, "page size out of range");
+    assert(size >= PAGE_POSITIONS_MIN && size <= PAGE_POSITIONS_MAX, "page size out of range");
     const index = this.#freeIndexes.pop() ?? this.#pages.length;
     assert(index < 0x7f_ffff, "too many pages for 32-bit message references");
     const spare = this.#spareFor(size);
@@ -64,7 +64,7 @@ export class PagePool<Owner extends PageOwner = PageOwner> {
   /** Called when a page stops accepting messages, which makes it eligible for packing. */
   onClosed(page: Page<Owner>): void {
     if (page.rows !== undefined) return;
-    page.packAt = firstPackedAt(page.size, this.#sparseSlots);
+    page.packAt = firstPackedAt(page.size, this.#sparsePositions);
     if (page.live <= page.packAt) this.schedulePacking(page);
   }
 
@@ -102,7 +102,7 @@ export class PagePool<Owner extends PageOwner = PageOwner> {
     if (lease !== undefined && leases.length < SPARE_MAX) leases.push(lease);
   }
 
-  /** Returns the page of a reference. A reference is page index * 512 + slot. */
+  /** Returns the page of a reference. A reference is page index * 512 + position. */
   pageOf(reference: number): Page<Owner> {
     return must(
       this.#pages[reference >>> 9],
@@ -134,12 +134,12 @@ export class PagePool<Owner extends PageOwner = PageOwner> {
   }
 }
 
-/** Returns the 32-bit reference to a slot. */
-export function referenceTo(page: Page, slot: number): number {
-  return page.index * PAGE_SLOTS_MAX + slot;
+/** Returns the 32-bit reference to a position. */
+export function referenceTo(page: Page, position: number): number {
+  return page.index * PAGE_POSITIONS_MAX + position;
 }
 
-/** Returns the slot of a reference. */
-export function slotOf(reference: number): number {
-  return reference & (PAGE_SLOTS_MAX - 1);
+/** Returns the position of a reference. */
+export function positionOf(reference: number): number {
+  return reference & (PAGE_POSITIONS_MAX - 1);
 }

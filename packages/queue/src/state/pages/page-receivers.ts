@@ -1,8 +1,8 @@
 /**
- * The column of a page that says who last received each message, in queues with history. It follows the slots in the
- * page's checkpoint unit, as one item for each live message whose receiver differs from that of the previous one.
+ * The column of a page that says who last received each message, in queues with history. It follows the positions in
+ * the page's checkpoint unit, as one item for each live message whose receiver differs from that of the previous one.
  *
- *     u16 slot · u8 has a receiver · [text worker · u48 wall-clock time]
+ *     u16 position · u8 has a receiver · [text worker · u48 wall-clock time]
  */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { decodeFlag } from "../../format/queues/job-attributes.ts";
@@ -17,9 +17,9 @@ interface ReceiverPage {
   readonly rowCount: number;
   readonly used: number;
   receivers: (Receiver | undefined)[] | undefined;
-  row(slot: number): number;
+  row(position: number): number;
   /** It is 0 for a deleted message. */
-  state(slot: number): number;
+  state(position: number): number;
 }
 
 /** Returns the column of a page, and creates it if necessary. */
@@ -31,11 +31,11 @@ export function receiversOf(page: ReceiverPage): (Receiver | undefined)[] {
 /** Appends the column. It writes nothing if no live message has a receiver. */
 export function encodeReceivers(writer: ByteWriter, page: ReceiverPage): void {
   let last: Receiver | undefined;
-  for (let slot = 0; slot < page.used && page.receivers !== undefined; slot++) {
-    const receiver = page.receivers[page.row(slot)];
-    if (page.state(slot) === 0 || isSame(receiver, last)) continue;
+  for (let position = 0; position < page.used && page.receivers !== undefined; position++) {
+    const receiver = page.receivers[page.row(position)];
+    if (page.state(position) === 0 || isSame(receiver, last)) continue;
     last = receiver;
-    writer.u16(slot);
+    writer.u16(position);
     writer.u8(Number(receiver !== undefined));
     if (receiver === undefined) continue;
     writer.text(receiver.worker);
@@ -46,14 +46,14 @@ export function encodeReceivers(writer: ByteWriter, page: ReceiverPage): void {
 /** Reads the column from the rest of a page's unit, before the page is packed. Invalid fields fail the reader. */
 export function decodeReceivers(reader: ByteReader, page: ReceiverPage): void {
   for (let least = 0; reader.remaining > 0; ) {
-    const slot = reader.u16();
+    const position = reader.u16();
     const receiver = decodeFlag(reader)
       ? { worker: reader.text(), wallMs: reader.u48() }
       : undefined;
-    const isLive = slot >= least && slot < page.used && page.state(slot) !== 0;
-    if (!isLive || isSame(receiver, page.receivers?.[slot])) reader.fail();
-    receiversOf(page).fill(receiver, slot, page.used);
-    least = slot + 1;
+    const isLive = position >= least && position < page.used && page.state(position) !== 0;
+    if (!isLive || isSame(receiver, page.receivers?.[position])) reader.fail();
+    receiversOf(page).fill(receiver, position, page.used);
+    least = position + 1;
   }
 }
 

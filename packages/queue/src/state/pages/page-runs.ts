@@ -2,10 +2,11 @@
  * The compact form of a page whose messages have only been sent, like most pages of a backlog. Checkpoints store it,
  * and a loaded page keeps it until its rows are first needed. run-encoding.ts writes it.
  *
- * A run is a range of live slots with the same log entry, enqueue second and visible-at time, and ascending offsets.
+ * A run is a range of live positions with the same log entry, enqueue second and visible-at time, and ascending
+ * offsets.
  *
  *     u16 length · for each live message (u8 size class · varint offset)
- *     u16 length · for each run, varints (dead slots before it · messages · log index · enqueue second · visible-at)
+ *     u16 length · per run, varints (dead positions before it · messages · log index · enqueue second · visible-at)
  *
  * A log index and an enqueue second are differences from the previous run, and an offset is the difference from the
  * previous message of its run. The first second counts from the page's base, and the other first values from zero.
@@ -78,16 +79,16 @@ export function forEachRun(runs: PageRuns, each: (entry: number, count: number) 
   while (run.next()) each(run.entry, run.count);
 }
 
-/** Builds the base plane (see page-layout.ts) of a page with `size` slots. */
+/** Builds the base plane (see page-layout.ts) of a page with `size` positions. */
 export function expandRuns(runs: PageRuns, size: number): Uint32Array {
   const base = new Uint32Array(size * BASE_WORDS);
   const messages = new ByteReader(runs.bytes, runs.messagesAt);
   const run = new RunCursor(runs.bytes, runs.tableAt, runs.tableEnd);
   while (run.next()) {
-    const { entry, visibleAt, second, slot, count } = run;
+    const { entry, visibleAt, second, position, count } = run;
     const highs = (Math.floor(entry / HIGH) << 24) | (Math.floor(visibleAt / HIGH) << 16);
     let offset = 0;
-    for (let at = slot * BASE_WORDS; at < (slot + count) * BASE_WORDS; at += BASE_WORDS) {
+    for (let at = position * BASE_WORDS; at < (position + count) * BASE_WORDS; at += BASE_WORDS) {
       const sizeClass = messages.u8();
       offset += messages.varint();
       base[at] = entry;
@@ -111,7 +112,7 @@ function skipSection(reader: ByteReader): number {
 /** Iterates over a run table. Its fields describe the current run. */
 class RunCursor {
   readonly #reader: ByteReader;
-  slot = 0;
+  position = 0;
   count = 0;
   entry = 0;
   second = 0;
@@ -125,7 +126,7 @@ class RunCursor {
   next(): boolean {
     const reader = this.#reader;
     if (reader.remaining === 0) return false;
-    this.slot += this.count + reader.varint();
+    this.position += this.count + reader.varint();
     this.count = reader.varint();
     this.entry += reader.varint();
     this.second += reader.varint();
@@ -137,7 +138,7 @@ class RunCursor {
     return (
       this.#reader.ok &&
       this.count > 0 &&
-      this.slot + this.count <= used &&
+      this.position + this.count <= used &&
       this.entry < U40_END &&
       this.second <= PAGE_SECONDS_MAX &&
       this.visibleAt < U40_END

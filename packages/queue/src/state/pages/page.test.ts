@@ -11,41 +11,42 @@ import { packPage } from "./packing.ts";
 import type { Page } from "./page.ts";
 import { FLAG_REISSUED, STATE } from "./page-layout.ts";
 
-const SLOTS = 16;
+const POSITIONS = 16;
 const HALF = 0x8000_0000;
 const WALL = 1_700_000_000_000;
 
 /** Creates a full page whose lease plane contains garbage, as recycled memory would. */
-function pageOf(slots: number): Page {
+function pageOf(positions: number): Page {
   const core = new Core(groupId(0));
   const queue = new QueueState(queueId(1));
-  const start = { number: 1, queue, size: slots, firstSequence: 1, baseSecond: 0 };
+  const start = { number: 1, queue, size: positions, firstSequence: 1, baseSecond: 0 };
   const page = core.pool.allocate(start);
   core.pool.ensureLeasePlane(page);
   page.lease?.fill(0xdead_beef);
-  for (let slot = 0; slot < slots; slot++) page.append(1, 16, { sizeClass: 1, second: 0 });
+  for (let position = 0; position < positions; position++)
+    page.append(1, 16, { sizeClass: 1, second: 0 });
   return page;
 }
 
-function leaseOf(page: Page, slot: number): Lease {
+function leaseOf(page: Page, position: number): Lease {
   return {
-    token: page.token(slot),
-    leaseMs: page.leaseMs(slot),
-    firstReceived: page.firstReceived(slot),
-    count: page.receiveCount(slot),
+    token: page.token(position),
+    leaseMs: page.leaseMs(position),
+    firstReceived: page.firstReceived(position),
+    count: page.receiveCount(position),
   };
 }
 
-/** Stores each lease in the next slot, and verifies all stored leases after each one. */
+/** Stores each lease in the next position, and verifies all stored leases after each one. */
 function expectStored(leases: readonly Partial<Lease>[]): Page {
-  const page = pageOf(SLOTS);
+  const page = pageOf(POSITIONS);
   const stored = new Map<number, Lease>();
   leases.forEach((part, i) => {
     const lease = { token: 1, leaseMs: 30_000, firstReceived: WALL, count: 1, ...part };
-    page.setLease(i % SLOTS, lease);
-    stored.set(i % SLOTS, lease);
-    for (const [slot, expected] of stored) {
-      expect({ slot, ...leaseOf(page, slot) }).toEqual({ slot, ...expected });
+    page.setLease(i % POSITIONS, lease);
+    stored.set(i % POSITIONS, lease);
+    for (const [position, expected] of stored) {
+      expect({ position, ...leaseOf(page, position) }).toEqual({ position, ...expected });
     }
   });
   return page;
@@ -64,13 +65,13 @@ describe("the lease plane", () => {
     ["up to 2^48 - 1", [1, 0xffff_ffff_ffff, 0, 0xffff_0000_0000], 2],
     ["that come close together again", [far, 1, far, far + 1, 0, far + 2], 2],
   ])("tokens and times are stored exactly for values %s", (_, numbers, extraBytes) => {
-    const plane = SLOTS * 5 * 4;
+    const plane = POSITIONS * 5 * 4;
     const byToken = expectStored(numbers.map((token) => ({ token })));
-    expect(byToken.leaseBytes).toBe(plane + SLOTS * extraBytes);
+    expect(byToken.leaseBytes).toBe(plane + POSITIONS * extraBytes);
     const byTime = expectStored(numbers.map((firstReceived) => ({ firstReceived })));
-    expect(byTime.leaseBytes).toBe(plane + SLOTS * extraBytes);
+    expect(byTime.leaseBytes).toBe(plane + POSITIONS * extraBytes);
     const byBoth = expectStored(numbers.map((token) => ({ token, firstReceived: token })));
-    expect(byBoth.leaseBytes).toBe(plane + SLOTS * 2 * extraBytes);
+    expect(byBoth.leaseBytes).toBe(plane + POSITIONS * 2 * extraBytes);
   });
 
   it("receive counts of any size are stored, and only large ones use the queue's table", () => {
@@ -83,7 +84,7 @@ describe("the lease plane", () => {
   });
 
   it("writing one lease field changes neither other fields nor the deadline links", () => {
-    const page = pageOf(SLOTS);
+    const page = pageOf(POSITIONS);
     page.setLease(3, { token: 1, leaseMs: 43_200_000, firstReceived: WALL, count: 62 });
     const links = [page.lease?.[3 * 5 + 3], page.lease?.[3 * 5 + 4]];
     page.setLeaseMs(3, 0x3ff_ffff);
@@ -113,8 +114,8 @@ describe("the lease plane", () => {
   });
 });
 
-/** All fields of a slot except its lease. */
-interface Slot {
+/** All fields of a position except its lease. */
+interface Position {
   state: number;
   readonly entry: number;
   readonly offset: number;
@@ -127,44 +128,44 @@ interface Slot {
   reissued: boolean;
   failure: string;
   origin: Origin | undefined;
-  /** Whether the slot is in the fresh bitmap and in the redelivered bitmap. */
+  /** Whether the position is in the fresh bitmap and in the redelivered bitmap. */
   readonly ready: [boolean, boolean];
 }
 
-function slotIn(page: Page, slot: number): Slot {
-  const isMoved = page.originQueue(slot) > 0;
+function positionIn(page: Page, position: number): Position {
+  const isMoved = page.originQueue(position) > 0;
   return {
-    state: page.state(slot),
-    entry: page.entry(slot),
-    offset: page.offset(slot),
-    sizeClass: page.sizeClass(slot),
-    second: page.enqueuedSecond(slot),
-    group: page.group(slot),
-    next: page.next(slot),
-    previous: page.previous(slot),
-    visibleAt: page.visibleAt(slot),
-    reissued: (page.flags(slot) & FLAG_REISSUED) !== 0,
-    failure: page.failure(slot),
+    state: page.state(position),
+    entry: page.entry(position),
+    offset: page.offset(position),
+    sizeClass: page.sizeClass(position),
+    second: page.enqueuedSecond(position),
+    group: page.group(position),
+    next: page.next(position),
+    previous: page.previous(position),
+    visibleAt: page.visibleAt(position),
+    reissued: (page.flags(position) & FLAG_REISSUED) !== 0,
+    failure: page.failure(position),
     origin: isMoved
       ? {
-          queue: page.originQueue(slot),
-          sequence: page.originSequence(slot),
-          source: page.sourceQueue(slot),
-          enqueuedSecond: page.enqueuedSecond(slot),
-          countOnArrival: page.countOnArrival(slot),
+          queue: page.originQueue(position),
+          sequence: page.originSequence(position),
+          source: page.sourceQueue(position),
+          enqueuedSecond: page.enqueuedSecond(position),
+          countOnArrival: page.countOnArrival(position),
         }
       : undefined,
-    ready: [page.isReady(slot, false), page.isReady(slot, true)],
+    ready: [page.isReady(position, false), page.isReady(position, true)],
   };
 }
 
 const ID_MAX = 0xffff_ffff_ffff;
 
-/** A page of 64 slots in recycled memory, together with the expected contents of its slots. */
+/** A page of 64 positions in recycled memory, together with the expected contents of its positions. */
 class PageWithModel {
   readonly random: Prng;
   readonly page: Page;
-  readonly slots: Slot[] = [];
+  readonly positions: Position[] = [];
 
   constructor(random: Prng) {
     const { pool } = new Core(groupId(0));
@@ -186,7 +187,7 @@ class PageWithModel {
   append(): void {
     const [entry, offset] = [this.number(0xff_ffff_ffff), this.number(0xff_ffff)];
     const [sizeClass, second] = [this.number(0xff), 1_000_000 + this.number(0xffff)];
-    expect(this.page.append(entry, offset, { sizeClass, second })).toBe(this.slots.length);
+    expect(this.page.append(entry, offset, { sizeClass, second })).toBe(this.positions.length);
     const words = {
       entry,
       offset,
@@ -198,48 +199,48 @@ class PageWithModel {
       visibleAt: 0,
     };
     const rest = { state: STATE.dead, reissued: false, failure: "", origin: undefined };
-    this.slots.push({ ...words, ...rest, ready: [false, false] });
+    this.positions.push({ ...words, ...rest, ready: [false, false] });
   }
 
-  /** Changes one random field of a slot. */
-  change(slot: number, expected: Slot): void {
+  /** Changes one random field of a position. */
+  change(position: number, expected: Position): void {
     const { page, random } = this;
     switch (random.between(0, 7)) {
       case 0:
         expected.state = random.pick(Object.values(STATE));
-        page.setState(slot, expected.state);
+        page.setState(position, expected.state);
         break;
       case 1:
         expected.group = this.number(0xff_ffff);
-        page.setGroup(slot, expected.group);
+        page.setGroup(position, expected.group);
         break;
       case 2:
         expected.next = this.number(0xffff_ffff);
         expected.previous = this.number(0xffff_ffff);
-        page.setLinks(slot, expected.previous, expected.next);
+        page.setLinks(position, expected.previous, expected.next);
         break;
       case 3:
         expected.visibleAt = this.number(0xff_ffff_ffff);
-        page.setVisibleAt(slot, expected.visibleAt);
+        page.setVisibleAt(position, expected.visibleAt);
         break;
       case 4:
         expected.reissued = !expected.reissued;
-        if (expected.reissued) page.setFlag(slot, FLAG_REISSUED);
-        else page.clearFlag(slot, FLAG_REISSUED);
+        if (expected.reissued) page.setFlag(position, FLAG_REISSUED);
+        else page.clearFlag(position, FLAG_REISSUED);
         break;
       case 5:
         expected.failure = random.pick(["", "a time-out"]);
-        page.setFailure(slot, expected.failure);
+        page.setFailure(position, expected.failure);
         break;
       case 6:
-        this.move(slot, expected);
+        this.move(position, expected);
         break;
       default:
-        this.toggleReady(slot, expected, random.pick([0, 1] as const));
+        this.toggleReady(position, expected, random.pick([0, 1] as const));
     }
   }
 
-  move(slot: number, expected: Slot): void {
+  move(position: number, expected: Position): void {
     expected.origin = {
       queue: 1 + this.number(ID_MAX - 1),
       sequence: 1 + this.number(ID_MAX - 1),
@@ -249,32 +250,32 @@ class PageWithModel {
       countOnArrival: this.number(0xffff_ffff),
     };
     expected.second = expected.origin.enqueuedSecond;
-    this.page.setOrigin(slot, expected.origin);
+    this.page.setOrigin(position, expected.origin);
   }
 
   /** Toggles a ready bit, and checks that the page reports when the bitmap becomes empty or non-empty. */
-  toggleReady(slot: number, expected: Slot, kind: 0 | 1): void {
+  toggleReady(position: number, expected: Position, kind: 0 | 1): void {
     expected.ready[kind] = !expected.ready[kind];
     const method = expected.ready[kind] ? "setReady" : "clearReady";
-    const others = this.slots.filter((other) => other !== expected && other.ready[kind]);
-    expect(this.page[method](slot, kind === 1)).toBe(others.length === 0);
+    const others = this.positions.filter((other) => other !== expected && other.ready[kind]);
+    expect(this.page[method](position, kind === 1)).toBe(others.length === 0);
   }
 
-  /** Checks `nextReady` for both bitmaps from a random slot. */
+  /** Checks `nextReady` for both bitmaps from a random position. */
   expectNext(): void {
     const from = this.random.between(0, 64);
     const found = [false, true].map((redelivered) => this.page.nextReady(from, redelivered));
     const expected = ([0, 1] as const).map((kind) => {
-      return this.slots.findIndex(({ ready }, slot) => slot >= from && ready[kind]);
+      return this.positions.findIndex(({ ready }, position) => position >= from && ready[kind]);
     });
     expect(found).toEqual(expected);
   }
 }
 
-describe("the slots of a page", () => {
+describe("the positions of a page", () => {
   it("a page is encoded in the older version again once it has no failure reasons", () => {
-    const page = pageOf(SLOTS);
-    for (let slot = 0; slot < SLOTS; slot++) page.setState(slot, STATE.fresh);
+    const page = pageOf(POSITIONS);
+    for (let position = 0; position < POSITIONS; position++) page.setState(position, STATE.fresh);
     const bytesOf = (): number[] => {
       const writer = new ByteWriter();
       page.encode(writer);
@@ -288,23 +289,26 @@ describe("the slots of a page", () => {
   });
 
   it.each([1, 2, 3])(
-    "random writes to a slot read back exactly and leave other slots unchanged (seed %i)",
+    "random writes to a position read back exactly and leave other positions unchanged (seed %i)",
     (seed) => {
       const fixture = new PageWithModel(new Prng(seed));
-      const { page, slots, random } = fixture;
+      const { page, positions, random } = fixture;
       let oldest = Number.POSITIVE_INFINITY;
       fixture.append();
       for (let step = 0; step < 600; step++) {
-        if (slots.length < 64 && random.chance(1, 5)) fixture.append();
-        const slot = random.between(0, slots.length - 1);
-        fixture.change(slot, random.pick(slots.slice(slot, slot + 1)));
+        if (positions.length < 64 && random.chance(1, 5)) fixture.append();
+        const position = random.between(0, positions.length - 1);
+        fixture.change(position, random.pick(positions.slice(position, position + 1)));
         fixture.expectNext();
-        oldest = Math.min(oldest, ...slots.map(({ second }) => second));
-        if (step % 20 === 0) expect(slots.map((_, each) => slotIn(page, each))).toEqual(slots);
+        oldest = Math.min(oldest, ...positions.map(({ second }) => second));
+        if (step % 20 === 0)
+          expect(positions.map((_, each) => positionIn(page, each))).toEqual(positions);
       }
       expect([page.used, page.live, page.full]).toEqual([64, 64, true]);
       expect(page.oldestSecond).toBe(oldest);
-      expect(page.queue.failures.size).toBe(slots.filter(({ failure }) => failure !== "").length);
+      expect(page.queue.failures.size).toBe(
+        positions.filter(({ failure }) => failure !== "").length,
+      );
     },
   );
 });
@@ -313,16 +317,16 @@ describe("Page.append", () => {
   const append = (page: Page): number => page.append(1, 16, { sizeClass: 1, second: 0 });
 
   it("appending to a full page throws instead of losing the message", () => {
-    const page = pageOf(SLOTS);
+    const page = pageOf(POSITIONS);
     expect(() => append(page)).toThrow("cannot append to a full page");
-    expect([page.used, page.live]).toEqual([SLOTS, SLOTS]);
+    expect([page.used, page.live]).toEqual([POSITIONS, POSITIONS]);
   });
 
   it("appending to a packed page throws instead of losing the message", () => {
-    const page = pageOf(SLOTS);
-    page.used = SLOTS - 1;
+    const page = pageOf(POSITIONS);
+    page.used = POSITIONS - 1;
     packPage(page);
     expect(() => append(page)).toThrow("cannot append to a packed page");
-    expect(page.used).toBe(SLOTS - 1);
+    expect(page.used).toBe(POSITIONS - 1);
   });
 });

@@ -47,7 +47,7 @@ const POSTPONEMENTS_SHIFT = 25;
 /** The parts of its queue that a page needs. */
 export interface PageOwner {
   readonly id: number;
-  /** Receive counts that are too large for a slot, by sequence number. */
+  /** Receive counts that are too large for a position, by sequence number. */
   readonly countsInTable: Map<number, number>;
   /** The last failure reason of each failed message, by sequence number. */
   readonly failures: FailureReasons;
@@ -86,7 +86,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
    */
   runs: PageRuns | undefined = undefined;
   readonly ready: Uint32Array;
-  /** In a packed page, the row of each slot. Slots that were dead at packing share row 0, which is all zero. */
+  /** In a packed page, the row of each position. Positions that were dead at packing share row 0, which is all zero. */
   rows: Uint8Array | undefined = undefined;
   /** The live message count at which the page will be packed, or 0 for never. */
   packAt = 0;
@@ -106,15 +106,15 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   chain: Uint32Array | undefined = undefined;
   /** Only in standard queues, from the first ready message with a group. */
   tree: Uint32Array | undefined = undefined;
-  /** The job records by slot, from the first message that has one. A packed page drops them with the last one. */
+  /** The job records by position, from the first message that has one. A packed page drops them with the last one. */
   jobs: PageJobs | undefined = undefined;
   /** Who last received each message, by row. Only in queues that keep history. */
   receivers: (Receiver | undefined)[] | undefined = undefined;
-  /** False if a later slot may have a body in an earlier entry. It may differ between replicas. */
+  /** False if a later position may have a body in an earlier entry. It may differ between replicas. */
   isInLogOrder = true;
-  /** The number of slots assigned so far. */
+  /** The number of positions assigned so far. */
   used = 0;
-  /** The number of slots whose message has not been deleted. */
+  /** The number of positions whose message has not been deleted. */
   live = 0;
   freshCount = 0;
   redeliveredCount = 0;
@@ -168,9 +168,9 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return this.used === this.size;
   }
 
-  /** Returns the slot's row in the planes. */
-  row(slot: number): number {
-    return this.rows === undefined ? slot : (this.rows[slot] ?? 0);
+  /** Returns the position's row in the planes. */
+  row(position: number): number {
+    return this.rows === undefined ? position : (this.rows[position] ?? 0);
   }
 
   /** The number of rows in each plane. */
@@ -178,82 +178,82 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return this.#base === undefined ? this.size : this.#base.length / BASE_WORDS;
   }
 
-  flags(slot: number): number {
-    return (this.base[this.row(slot) * BASE_WORDS + 1] ?? 0) & 0xff;
+  flags(position: number): number {
+    return (this.base[this.row(position) * BASE_WORDS + 1] ?? 0) & 0xff;
   }
 
-  state(slot: number): number {
-    return (this.base[this.row(slot) * BASE_WORDS + 1] ?? 0) & STATE_MASK;
+  state(position: number): number {
+    return (this.base[this.row(position) * BASE_WORDS + 1] ?? 0) & STATE_MASK;
   }
 
-  setState(slot: number, state: number): void {
-    const at = this.row(slot) * BASE_WORDS + 1;
+  setState(position: number, state: number): void {
+    const at = this.row(position) * BASE_WORDS + 1;
     this.base[at] = ((this.base[at] ?? 0) & ~STATE_MASK) | state;
   }
 
-  setFlag(slot: number, flag: number): void {
-    const at = this.row(slot) * BASE_WORDS + 1;
+  setFlag(position: number, flag: number): void {
+    const at = this.row(position) * BASE_WORDS + 1;
     this.base[at] = (this.base[at] ?? 0) | flag;
   }
 
-  clearFlag(slot: number, flag: number): void {
-    const at = this.row(slot) * BASE_WORDS + 1;
+  clearFlag(position: number, flag: number): void {
+    const at = this.row(position) * BASE_WORDS + 1;
     this.base[at] = (this.base[at] ?? 0) & ~flag;
   }
 
-  entry(slot: number): number {
-    const at = this.row(slot) * BASE_WORDS;
+  entry(position: number): number {
+    const at = this.row(position) * BASE_WORDS;
     return (this.base[at] ?? 0) + ((this.base[at + 5] ?? 0) >>> 24) * HIGH;
   }
 
-  offset(slot: number): number {
-    return (this.base[this.row(slot) * BASE_WORDS + 1] ?? 0) >>> 8;
+  offset(position: number): number {
+    return (this.base[this.row(position) * BASE_WORDS + 1] ?? 0) >>> 8;
   }
 
-  sizeClass(slot: number): number {
-    return (this.base[this.row(slot) * BASE_WORDS + 3] ?? 0) & 0xff;
+  sizeClass(position: number): number {
+    return (this.base[this.row(position) * BASE_WORDS + 3] ?? 0) & 0xff;
   }
 
   /** Returns the number of the message's group within its queue, or 0 if it has none. */
-  group(slot: number): number {
-    return (this.base[this.row(slot) * BASE_WORDS + 3] ?? 0) >>> 8;
+  group(position: number): number {
+    return (this.base[this.row(position) * BASE_WORDS + 3] ?? 0) >>> 8;
   }
 
-  setGroup(slot: number, group: number): void {
-    const at = this.row(slot) * BASE_WORDS + 3;
+  setGroup(position: number, group: number): void {
+    const at = this.row(position) * BASE_WORDS + 3;
     this.base[at] = (checkField(group, GROUP_BITS) << 8) | ((this.base[at] ?? 0) & 0xff);
   }
 
   /** Returns the next message in the group. */
-  next(slot: number): number {
-    return this.base[this.row(slot) * BASE_WORDS + 4] ?? 0;
+  next(position: number): number {
+    return this.base[this.row(position) * BASE_WORDS + 4] ?? 0;
   }
 
-  setNext(slot: number, reference: number): void {
-    this.base[this.row(slot) * BASE_WORDS + 4] = reference;
+  setNext(position: number, reference: number): void {
+    this.base[this.row(position) * BASE_WORDS + 4] = reference;
   }
 
   /** Returns the previous message in the group. */
-  previous(slot: number): number {
-    return this.chain?.[this.row(slot)] ?? 0;
+  previous(position: number): number {
+    return this.chain?.[this.row(position)] ?? 0;
   }
 
-  setPrevious(slot: number, reference: number): void {
-    if (this.chain !== undefined) this.chain[this.row(slot)] = reference;
+  setPrevious(position: number, reference: number): void {
+    if (this.chain !== undefined) this.chain[this.row(position)] = reference;
   }
 
-  setLinks(slot: number, previous: number, next: number): void {
-    this.setPrevious(slot, previous);
-    this.setNext(slot, next);
+  setLinks(position: number, previous: number, next: number): void {
+    this.setPrevious(position, previous);
+    this.setNext(position, next);
   }
 
-  visibleAt(slot: number): number {
-    const at = this.row(slot) * BASE_WORDS;
+  visibleAt(position: number): number {
+    const at = this.row(position) * BASE_WORDS;
     return (this.base[at + 2] ?? 0) + (((this.base[at + 5] ?? 0) >>> 16) & 0xff) * HIGH;
   }
 
-  setVisibleAt(slot: number, time: number): void {
-    const at = this.row(slot) * BASE_WORDS;
+  setVisibleAt(position: number, time: number): void {
+    const at = this.row(position) * BASE_WORDS;
     assert(time >= 0 && time < 0x100 * HIGH, "cluster time must fit in 40 bits");
     this.base[at + 2] = time;
     const word = (this.base[at + 5] ?? 0) & 0xff00ffff;
@@ -261,27 +261,27 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   }
 
   /** Returns the cluster second from which retention counts. It may be negative, or in the future. */
-  enqueuedSecond(slot: number): number {
-    if ((this.flags(slot) & FLAG_ORIGIN) !== 0 && this.origin !== undefined) {
-      const at = this.row(slot) * ORIGIN_WORDS;
+  enqueuedSecond(position: number): number {
+    if ((this.flags(position) & FLAG_ORIGIN) !== 0 && this.origin !== undefined) {
+      const at = this.row(position) * ORIGIN_WORDS;
       const high = ((this.origin[at + 4] ?? 0) >>> 16) & SECOND_HIGH_MASK;
       return (this.origin[at + 5] ?? 0) + high * HIGH - SECOND_BIAS;
     }
-    return this.storedSecond(slot);
+    return this.storedSecond(position);
   }
 
-  /** Returns the cluster second in which the slot was filled. */
-  storedSecond(slot: number): number {
-    return this.baseSecond + ((this.base[this.row(slot) * BASE_WORDS + 5] ?? 0) & 0xffff);
+  /** Returns the cluster second in which the position was filled. */
+  storedSecond(position: number): number {
+    return this.baseSecond + ((this.base[this.row(position) * BASE_WORDS + 5] ?? 0) & 0xffff);
   }
 
-  /** Fills the base words of the next slot and returns that slot. The caller must then set its state. */
+  /** Fills the base words of the next position and returns that position. The caller must then set its state. */
   append(entry: number, offset: number, rest: { sizeClass: number; second: number }): number {
     // Assert, because a typed array silently ignores writes beyond its end.
     assert(!this.full, "cannot append to a full page");
     assert(this.rows === undefined, "cannot append to a packed page");
-    const slot = this.used;
-    const at = slot * BASE_WORDS;
+    const position = this.used;
+    const at = position * BASE_WORDS;
     const base = this.base;
     base[at] = entry;
     base[at + 1] = checkField(offset, OFFSET_BITS) << 8;
@@ -289,132 +289,133 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     base[at + 3] = rest.sizeClass;
     base[at + 4] = 0;
     base[at + 5] = (Math.floor(entry / HIGH) << 24) | checkField(rest.second - this.baseSecond, 16);
-    this.used = slot + 1;
+    this.used = position + 1;
     this.live += 1;
     this.queue.bodyBytes += sizeOfClass(rest.sizeClass);
     if (rest.second < this.oldestSecond) this.oldestSecond = rest.second;
-    return slot;
+    return position;
   }
 
   /** Points a message at another body record. */
-  replaceBody(slot: number, entry: number, offset: number, sizeClass: number): void {
-    const at = this.row(slot) * BASE_WORDS;
+  replaceBody(position: number, entry: number, offset: number, sizeClass: number): void {
+    const at = this.row(position) * BASE_WORDS;
     const { base } = this;
     this.isInLogOrder = false;
-    this.queue.bodyBytes += sizeOfClass(sizeClass) - sizeOfClass(this.sizeClass(slot));
+    this.queue.bodyBytes += sizeOfClass(sizeClass) - sizeOfClass(this.sizeClass(position));
     base[at] = entry;
-    base[at + 1] = (checkField(offset, OFFSET_BITS) << 8) | this.flags(slot);
-    base[at + 3] = (this.group(slot) << 8) | sizeClass;
+    base[at + 1] = (checkField(offset, OFFSET_BITS) << 8) | this.flags(position);
+    base[at + 3] = (this.group(position) << 8) | sizeClass;
     base[at + 5] = (Math.floor(entry / HIGH) << 24) | ((base[at + 5] ?? 0) & 0xff_ffff);
   }
 
-  job(slot: number): Job | undefined {
-    return this.jobs?.get(slot);
+  job(position: number): Job | undefined {
+    return this.jobs?.get(position);
   }
 
-  setJob(slot: number, job: Job | undefined): void {
+  setJob(position: number, job: Job | undefined): void {
     if (this.jobs === undefined && job === undefined) return;
     this.jobs ??= new PageJobs(this.firstSequence, this.size);
-    this.queue.jobRecordBytes += this.jobs.set(slot, job);
+    this.queue.jobRecordBytes += this.jobs.set(position, job);
   }
 
-  /** Stops assigning slots. The unused slots are marked as dead. */
+  /** Stops assigning positions. The unused positions are marked as dead. */
   close(): void {
     if (this.rows === undefined) this.base.fill(0, this.used * BASE_WORDS);
     this.used = this.size;
   }
 
-  token(slot: number): number {
-    const word = this.lease?.[this.row(slot) * LEASE_WORDS + TOKEN_WORD] ?? 0;
-    if (this.tokenHighs !== undefined) return word + (this.tokenHighs[this.row(slot)] ?? 0) * HIGH;
+  token(position: number): number {
+    const word = this.lease?.[this.row(position) * LEASE_WORDS + TOKEN_WORD] ?? 0;
+    if (this.tokenHighs !== undefined)
+      return word + (this.tokenHighs[this.row(position)] ?? 0) * HIGH;
     return word === 0 ? 0 : this.tokenBase + word;
   }
 
-  leaseMs(slot: number): number {
-    return this.leaseMsAndCount(slot) & LEASE_MS_MASK;
+  leaseMs(position: number): number {
+    return this.leaseMsAndCount(position) & LEASE_MS_MASK;
   }
 
-  firstReceived(slot: number): number {
-    const word = this.lease?.[this.row(slot) * LEASE_WORDS + FIRST_RECEIVED_WORD] ?? 0;
+  firstReceived(position: number): number {
+    const word = this.lease?.[this.row(position) * LEASE_WORDS + FIRST_RECEIVED_WORD] ?? 0;
     const highs = this.firstReceivedHighs;
-    if (highs !== undefined) return word + (highs[this.row(slot)] ?? 0) * HIGH;
+    if (highs !== undefined) return word + (highs[this.row(position)] ?? 0) * HIGH;
     return word === 0 ? 0 : this.firstReceivedBase + word;
   }
 
   /** Returns the word of the lease plane that has the lease duration and the receive count. */
-  leaseMsAndCount(slot: number): number {
-    return this.lease?.[this.row(slot) * LEASE_WORDS + 1] ?? 0;
+  leaseMsAndCount(position: number): number {
+    return this.lease?.[this.row(position) * LEASE_WORDS + 1] ?? 0;
   }
 
   /** Returns the number of receives so far, excluding those that were undone. */
-  receiveCount(slot: number): number {
-    if ((this.flags(slot) & FLAG_LEASE) === 0) return 0;
-    const count = this.leaseMsAndCount(slot) >>> LEASE_MS_BITS;
-    return count < COUNT_IN_TABLE ? count : this.#countInTable(slot);
+  receiveCount(position: number): number {
+    if ((this.flags(position) & FLAG_LEASE) === 0) return 0;
+    const count = this.leaseMsAndCount(position) >>> LEASE_MS_BITS;
+    return count < COUNT_IN_TABLE ? count : this.#countInTable(position);
   }
 
-  #countInTable(slot: number): number {
-    return this.queue.countsInTable.get(this.firstSequence + slot) ?? COUNT_IN_TABLE;
+  #countInTable(position: number): number {
+    return this.queue.countsInTable.get(this.firstSequence + position) ?? COUNT_IN_TABLE;
   }
 
   /** Returns the message's last failure reason, or "" if it has none. */
-  failure(slot: number): string {
-    if ((this.flags(slot) & FLAG_FAILED) === 0) return "";
-    return this.queue.failures.get(this.firstSequence + slot) ?? "";
+  failure(position: number): string {
+    if ((this.flags(position) & FLAG_FAILED) === 0) return "";
+    return this.queue.failures.get(this.firstSequence + position) ?? "";
   }
 
-  setFailure(slot: number, failure: string): void {
-    const sequence = this.firstSequence + slot;
+  setFailure(position: number, failure: string): void {
+    const sequence = this.firstSequence + position;
     if (failure === "") {
-      this.clearFlag(slot, FLAG_FAILED);
+      this.clearFlag(position, FLAG_FAILED);
       this.queue.failures.delete(sequence);
       return;
     }
-    this.setFlag(slot, FLAG_FAILED);
+    this.setFlag(position, FLAG_FAILED);
     this.queue.failures.set(sequence, failure);
   }
 
   /** Returns the number of receives in this queue, excluding those from before the message was moved here. */
-  receivesHere(slot: number): number {
-    const flags = this.flags(slot);
+  receivesHere(position: number): number {
+    const flags = this.flags(position);
     if ((flags & FLAG_LEASE) === 0) return 0;
-    const count = this.receiveCount(slot);
-    return (flags & FLAG_ORIGIN) === 0 ? count : count - this.countOnArrival(slot);
+    const count = this.receiveCount(position);
+    return (flags & FLAG_ORIGIN) === 0 ? count : count - this.countOnArrival(position);
   }
 
-  countOnArrival(slot: number): number {
-    if ((this.flags(slot) & FLAG_ORIGIN) === 0) return 0;
-    return this.origin?.[this.row(slot) * ORIGIN_WORDS + 6] ?? 0;
+  countOnArrival(position: number): number {
+    if ((this.flags(position) & FLAG_ORIGIN) === 0) return 0;
+    return this.origin?.[this.row(position) * ORIGIN_WORDS + 6] ?? 0;
   }
 
   /** Writes the lease words except the deadline links, and sets `FLAG_LEASE`. The lease plane must exist. */
-  setLease(slot: number, value: Lease): void {
+  setLease(position: number, value: Lease): void {
     const lease = this.lease;
     assert(lease !== undefined, "setting a lease requires a lease plane");
     if (value.count >= COUNT_IN_TABLE) {
-      this.queue.countsInTable.set(this.firstSequence + slot, value.count);
+      this.queue.countsInTable.set(this.firstSequence + position, value.count);
     } else if (this.queue.countsInTable.size > 0) {
-      this.queue.countsInTable.delete(this.firstSequence + slot);
+      this.queue.countsInTable.delete(this.firstSequence + position);
     }
-    const at = this.row(slot) * LEASE_WORDS;
+    const at = this.row(position) * LEASE_WORDS;
     const count = Math.min(value.count, COUNT_IN_TABLE);
     const token = value.token - this.tokenBase;
     const firstReceived = value.firstReceived - this.firstReceivedBase;
-    lease[at + TOKEN_WORD] = isNear(token) ? token : this.#farToken(lease, slot, value.token);
+    lease[at + TOKEN_WORD] = isNear(token) ? token : this.#farToken(lease, position, value.token);
     lease[at + 1] = checkField(value.leaseMs, LEASE_MS_BITS) | (count << LEASE_MS_BITS);
     lease[at + FIRST_RECEIVED_WORD] = isNear(firstReceived)
       ? firstReceived
-      : this.#farFirstReceived(lease, slot, value.firstReceived);
-    this.setFlag(slot, FLAG_LEASE);
+      : this.#farFirstReceived(lease, position, value.firstReceived);
+    this.setFlag(position, FLAG_LEASE);
     // The other marks describe the previous token.
-    keepMarks(this, slot, CRASHES_MASK);
+    keepMarks(this, position, CRASHES_MASK);
   }
 
   /**
    * Returns the word to store for a token that does not fit as an offset from the base. If there is no base yet, the
    * token sets it. Otherwise the column is widened.
    */
-  #farToken(lease: Uint32Array, slot: number, token: number): number {
+  #farToken(lease: Uint32Array, position: number, token: number): number {
     if (this.tokenHighs === undefined) {
       if (token === 0) return 0;
       if (this.tokenBase === NO_BASE) {
@@ -424,11 +425,11 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
       this.tokenHighs = widenColumn(lease, TOKEN_WORD, this.tokenBase);
       this.tokenBase = NO_BASE;
     }
-    this.tokenHighs[this.row(slot)] = Math.floor(token / HIGH);
+    this.tokenHighs[this.row(position)] = Math.floor(token / HIGH);
     return token;
   }
 
-  #farFirstReceived(lease: Uint32Array, slot: number, firstReceived: number): number {
+  #farFirstReceived(lease: Uint32Array, position: number, firstReceived: number): number {
     if (this.firstReceivedHighs === undefined) {
       if (firstReceived === 0) return 0;
       if (this.firstReceivedBase === NO_BASE) {
@@ -439,22 +440,22 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
       this.firstReceivedHighs = widenColumn(lease, FIRST_RECEIVED_WORD, base);
       this.firstReceivedBase = NO_BASE;
     }
-    this.firstReceivedHighs[this.row(slot)] = Math.floor(firstReceived / HIGH);
+    this.firstReceivedHighs[this.row(position)] = Math.floor(firstReceived / HIGH);
     return firstReceived;
   }
 
-  setLeaseMs(slot: number, leaseMs: number): void {
-    this.#writeLeaseMs(slot, checkField(leaseMs, LEASE_MS_BITS));
+  setLeaseMs(position: number, leaseMs: number): void {
+    this.#writeLeaseMs(position, checkField(leaseMs, LEASE_MS_BITS));
   }
 
   /** Overwrites the receive count too, as every replica must for an entry without the rule `boundsLeaseStart`. */
-  replayNegativeLeaseMs(slot: number, leaseMs: number): void {
-    this.#writeLeaseMs(slot, leaseMs);
+  replayNegativeLeaseMs(position: number, leaseMs: number): void {
+    this.#writeLeaseMs(position, leaseMs);
   }
 
-  #writeLeaseMs(slot: number, leaseMs: number): void {
+  #writeLeaseMs(position: number, leaseMs: number): void {
     if (this.lease === undefined) return;
-    const at = this.row(slot) * LEASE_WORDS + 1;
+    const at = this.row(position) * LEASE_WORDS + 1;
     this.lease[at] = ((this.lease[at] ?? 0) & ~LEASE_MS_MASK) | leaseMs;
   }
 
@@ -464,37 +465,37 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return (this.lease?.byteLength ?? 0) + wide + (this.firstReceivedHighs?.byteLength ?? 0);
   }
 
-  originQueue(slot: number): number {
-    return this.#originPart(slot, 0, this.#originWord(slot, 3) & 0xffff);
+  originQueue(position: number): number {
+    return this.#originPart(position, 0, this.#originWord(position, 3) & 0xffff);
   }
 
-  originSequence(slot: number): number {
-    return this.#originPart(slot, 1, this.#originWord(slot, 3) >>> 16);
+  originSequence(position: number): number {
+    return this.#originPart(position, 1, this.#originWord(position, 3) >>> 16);
   }
 
-  sourceQueue(slot: number): number {
-    return this.#originPart(slot, 2, this.#originWord(slot, 4) & 0xffff);
+  sourceQueue(position: number): number {
+    return this.#originPart(position, 2, this.#originWord(position, 4) & 0xffff);
   }
 
   /** Returns how often workers have postponed the message in this queue. */
-  postponements(slot: number): number {
-    if ((this.flags(slot) & FLAG_ORIGIN) === 0) return 0;
-    return this.#originWord(slot, 4) >>> POSTPONEMENTS_SHIFT;
+  postponements(position: number): number {
+    if ((this.flags(position) & FLAG_ORIGIN) === 0) return 0;
+    return this.#originWord(position, 4) >>> POSTPONEMENTS_SHIFT;
   }
 
-  #originPart(slot: number, word: number, high: number): number {
-    if ((this.flags(slot) & FLAG_ORIGIN) === 0) return 0;
-    return this.#originWord(slot, word) + high * HIGH;
+  #originPart(position: number, word: number, high: number): number {
+    if ((this.flags(position) & FLAG_ORIGIN) === 0) return 0;
+    return this.#originWord(position, word) + high * HIGH;
   }
 
-  #originWord(slot: number, word: number): number {
-    return this.origin?.[this.row(slot) * ORIGIN_WORDS + word] ?? 0;
+  #originWord(position: number, word: number): number {
+    return this.origin?.[this.row(position) * ORIGIN_WORDS + word] ?? 0;
   }
 
   /** Writes the origin words and sets `FLAG_ORIGIN`. */
-  setOrigin(slot: number, origin: Origin): void {
+  setOrigin(position: number, origin: Origin): void {
     this.origin ??= new Uint32Array(this.rowCount * ORIGIN_WORDS);
-    const at = this.row(slot) * ORIGIN_WORDS;
+    const at = this.row(position) * ORIGIN_WORDS;
     const second = origin.enqueuedSecond + SECOND_BIAS;
     this.origin[at] = origin.queue;
     this.origin[at + 1] = origin.sequence;
@@ -507,29 +508,29 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
       (checkField(origin.postponements ?? 0, 7) << POSTPONEMENTS_SHIFT);
     this.origin[at + 5] = second;
     this.origin[at + 6] = origin.countOnArrival;
-    this.setFlag(slot, FLAG_ORIGIN);
+    this.setFlag(position, FLAG_ORIGIN);
     this.hasMovedMessages ||= origin.queue !== 0;
     if (origin.enqueuedSecond < this.oldestSecond) this.oldestSecond = origin.enqueuedSecond;
   }
 
   /** Stores the tag and the target queue of an outbox message, over the lease duration and the deadline links. */
-  setTarget(slot: number, tag: number, queue: number): void {
+  setTarget(position: number, tag: number, queue: number): void {
     const lease = this.lease;
     assert(lease !== undefined, "an outbox message requires a lease plane");
-    this.setLeaseMs(slot, tag);
-    lease[this.row(slot) * LEASE_WORDS + NEXT_WORD] = queue;
-    lease[this.row(slot) * LEASE_WORDS + PREVIOUS_WORD] = Math.floor(queue / HIGH);
+    this.setLeaseMs(position, tag);
+    lease[this.row(position) * LEASE_WORDS + NEXT_WORD] = queue;
+    lease[this.row(position) * LEASE_WORDS + PREVIOUS_WORD] = Math.floor(queue / HIGH);
   }
 
-  targetQueue(slot: number): number {
-    const at = this.row(slot) * LEASE_WORDS;
+  targetQueue(position: number): number {
+    const at = this.row(position) * LEASE_WORDS;
     return (this.lease?.[at + NEXT_WORD] ?? 0) + (this.lease?.[at + PREVIOUS_WORD] ?? 0) * HIGH;
   }
 
-  /** Sets a slot's bit in the fresh or redelivered bitmap. Returns true if that bitmap was empty. */
-  setReady(slot: number, redelivered: boolean): boolean {
-    const word = (slot >>> 5) + (redelivered ? this.ready.length >>> 1 : 0);
-    this.ready[word] = (this.ready[word] ?? 0) | (1 << (slot & 31));
+  /** Sets a position's bit in the fresh or redelivered bitmap. Returns true if that bitmap was empty. */
+  setReady(position: number, redelivered: boolean): boolean {
+    const word = (position >>> 5) + (redelivered ? this.ready.length >>> 1 : 0);
+    this.ready[word] = (this.ready[word] ?? 0) | (1 << (position & 31));
     if (redelivered) {
       this.redeliveredCount += 1;
       return this.redeliveredCount === 1;
@@ -538,7 +539,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return this.freshCount === 1;
   }
 
-  /** Sets the bits of all used slots in the fresh bitmap, which must be empty. */
+  /** Sets the bits of all used positions in the fresh bitmap, which must be empty. */
   setAllFresh(): void {
     const { ready, used } = this;
     ready.fill(0xffff_ffff, 0, used >>> 5);
@@ -546,10 +547,10 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     this.freshCount = used;
   }
 
-  /** Clears a slot's bit in the fresh or redelivered bitmap. Returns true if that bitmap is now empty. */
-  clearReady(slot: number, redelivered: boolean): boolean {
-    const word = (slot >>> 5) + (redelivered ? this.ready.length >>> 1 : 0);
-    this.ready[word] = (this.ready[word] ?? 0) & ~(1 << (slot & 31));
+  /** Clears a position's bit in the fresh or redelivered bitmap. Returns true if that bitmap is now empty. */
+  clearReady(position: number, redelivered: boolean): boolean {
+    const word = (position >>> 5) + (redelivered ? this.ready.length >>> 1 : 0);
+    this.ready[word] = (this.ready[word] ?? 0) & ~(1 << (position & 31));
     if (redelivered) {
       this.redeliveredCount -= 1;
       return this.redeliveredCount === 0;
@@ -558,12 +559,12 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return this.freshCount === 0;
   }
 
-  isReady(slot: number, redelivered: boolean): boolean {
-    const word = (slot >>> 5) + (redelivered ? this.ready.length >>> 1 : 0);
-    return (((this.ready[word] ?? 0) >>> (slot & 31)) & 1) === 1;
+  isReady(position: number, redelivered: boolean): boolean {
+    const word = (position >>> 5) + (redelivered ? this.ready.length >>> 1 : 0);
+    return (((this.ready[word] ?? 0) >>> (position & 31)) & 1) === 1;
   }
 
-  /** Returns the first slot at or after `from` in the fresh or redelivered bitmap, or -1. */
+  /** Returns the first position at or after `from` in the fresh or redelivered bitmap, or -1. */
   nextReady(from: number, redelivered: boolean): number {
     const words = this.ready.length >>> 1;
     const start = redelivered ? words : 0;

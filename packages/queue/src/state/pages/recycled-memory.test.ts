@@ -1,4 +1,6 @@
-/** New pages reuse the memory of purged pages without clearing it. Tests that stale slots never appear as messages. */
+/**
+ * New pages reuse the memory of purged pages without clearing it. Tests that stale positions never appear as messages.
+ */
 
 import { groupId, logIndex } from "@kqueuey/base";
 import { expect, test } from "vitest";

@@ -16,13 +16,13 @@ export interface RunPage {
   readonly used: number;
   readonly live: number;
   readonly base: Uint32Array;
-  row(slot: number): number;
-  state(slot: number): number;
-  flags(slot: number): number;
-  entry(slot: number): number;
-  enqueuedSecond(slot: number): number;
-  visibleAt(slot: number): number;
-  group(slot: number): number;
+  row(position: number): number;
+  state(position: number): number;
+  flags(position: number): number;
+  entry(position: number): number;
+  enqueuedSecond(position: number): number;
+  visibleAt(position: number): number;
+  group(position: number): number;
 }
 
 /** Appends the messages as runs. Returns false if runs cannot express them, and the output must then be discarded. */
@@ -34,18 +34,18 @@ export function encodeRuns(writer: ByteWriter, page: RunPage): boolean {
   let entry = 0;
   let second = page.baseSecond;
   let hasGroups = false;
-  for (let slot = nextLive(page, 0); slot < page.used; slot = nextLive(page, end)) {
-    const entryDelta = page.entry(slot) - entry;
-    const secondDelta = page.enqueuedSecond(slot) - second;
-    if (page.flags(slot) !== STATE.fresh || entryDelta < 0 || secondDelta < 0) return false;
-    table.varint(slot - end);
-    end = endOfRun(page, slot);
-    table.varint(end - slot);
+  for (let position = nextLive(page, 0); position < page.used; position = nextLive(page, end)) {
+    const entryDelta = page.entry(position) - entry;
+    const secondDelta = page.enqueuedSecond(position) - second;
+    if (page.flags(position) !== STATE.fresh || entryDelta < 0 || secondDelta < 0) return false;
+    table.varint(position - end);
+    end = endOfRun(page, position);
+    table.varint(end - position);
     table.varint(entryDelta);
     table.varint(secondDelta);
-    table.varint(page.visibleAt(slot));
-    // Consecutive live slots have consecutive rows, even in a packed page.
-    if (encodeMessages(writer, page.base, page.row(slot), end - slot)) hasGroups = true;
+    table.varint(page.visibleAt(position));
+    // Consecutive live positions have consecutive rows, even in a packed page.
+    if (encodeMessages(writer, page.base, page.row(position), end - position)) hasGroups = true;
     entry += entryDelta;
     second += secondDelta;
   }
@@ -57,19 +57,19 @@ export function encodeRuns(writer: ByteWriter, page: RunPage): boolean {
   return page.live > 0;
 }
 
-/** Returns the first live slot at or after `from`, or the number of used slots. */
+/** Returns the first live position at or after `from`, or the number of used positions. */
 function nextLive(page: RunPage, from: number): number {
-  let slot = from;
-  while (slot < page.used && page.state(slot) === STATE.dead) slot++;
-  return slot;
+  let position = from;
+  while (position < page.used && page.state(position) === STATE.dead) position++;
+  return position;
 }
 
-/** Returns the slot after the run that starts at `first`. */
+/** Returns the position after the run that starts at `first`. */
 function endOfRun(page: RunPage, first: number): number {
   const { base, used } = page;
   let before = page.row(first) * BASE_WORDS;
-  for (let slot = first + 1; slot < used; slot++) {
-    const at = page.row(slot) * BASE_WORDS;
+  for (let position = first + 1; position < used; position++) {
+    const at = page.row(position) * BASE_WORDS;
     const offsetAndFlags = base[at + 1] ?? 0;
     const continues =
       (offsetAndFlags & 0xff) === STATE.fresh &&
@@ -77,7 +77,7 @@ function endOfRun(page: RunPage, first: number): number {
       base[at] === base[before] &&
       base[at + 2] === base[before + 2] &&
       base[at + 5] === base[before + 5];
-    if (!continues) return slot;
+    if (!continues) return position;
     before = at;
   }
   return used;
@@ -109,6 +109,10 @@ function encodeMessages(
 }
 
 function encodeGroups(writer: ByteWriter, page: RunPage): void {
-  for (let slot = nextLive(page, 0); slot < page.used; slot = nextLive(page, slot + 1))
-    writer.varint(page.group(slot));
+  for (
+    let position = nextLive(page, 0);
+    position < page.used;
+    position = nextLive(page, position + 1)
+  )
+    writer.varint(page.group(position));
 }

@@ -28,39 +28,39 @@ export function withCause(tag: number, cause: UndeliverableCause): number {
 }
 
 /** Returns why a copy is in its dead-letter lane, or undefined if it is in the lane to its queue. */
-export function causeOf({ page, slot }: Located): UndeliverableCause | undefined {
-  return CAUSES[(page.leaseMs(slot) >>> CAUSE_SHIFT) & CAUSE_MASK];
+export function causeOf({ page, position }: Located): UndeliverableCause | undefined {
+  return CAUSES[(page.leaseMs(position) >>> CAUSE_SHIFT) & CAUSE_MASK];
 }
 
 /** Returns a copy's sequence number minus that of its publish. */
-export function distanceOf({ page, slot }: Located): number {
-  return page.leaseMs(slot) >>> DISTANCE_SHIFT;
+export function distanceOf({ page, position }: Located): number {
+  return page.leaseMs(position) >>> DISTANCE_SHIFT;
 }
 
 /** Returns the subscription of a copy in either lane. */
 export function subscriptionOf(copy: Located): number {
-  return copy.page.targetQueue(copy.slot) - (causeOf(copy) === undefined ? 0 : 1);
+  return copy.page.targetQueue(copy.position) - (causeOf(copy) === undefined ? 0 : 1);
 }
 
 /** Returns what a copy takes along at a cluster time. Its target is its lane, which the courier replaces. */
 export function envelopeOfCopy(copy: Located, nowMs: number): Envelope {
-  const { page, slot } = copy;
+  const { page, position } = copy;
   const { queue } = page;
   const distance = distanceOf(copy);
-  const group = page.group(slot);
-  const hasEnvelope = (page.leaseMs(slot) & HAS_ENVELOPE) !== 0;
+  const group = page.group(position);
+  const hasEnvelope = (page.leaseMs(position) & HAS_ENVELOPE) !== 0;
   const cause = causeOf(copy);
   const isDeadLetter = cause !== undefined;
   return {
-    target: page.targetQueue(slot),
+    target: page.targetQueue(position),
     isFifo: queue.fifo !== undefined,
     originQueue: queue.id,
-    originSequence: page.firstSequence + slot,
+    originSequence: page.firstSequence + position,
     groupKey: group === 0 ? undefined : queue.groups?.keyOf(group).slice(),
     sourceQueue: 0,
     receiveCount: 0,
     firstReceivedMs: 0,
-    ageMs: Math.max(0, nowMs - page.visibleAt(slot)),
+    ageMs: Math.max(0, nowMs - page.visibleAt(position)),
     failure: "",
     copy: {
       distance,

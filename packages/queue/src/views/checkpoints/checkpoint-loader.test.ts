@@ -278,9 +278,9 @@ describe("invalid checkpoints", () => {
   test("a malformed page is rejected", () => {
     const key = keyOf(plain, "page");
     const malformed = `unit ${key} is malformed`;
-    // The layout is: version, queue, first sequence, base, size, used, live, then a slot and its words per message.
-    const [size, used, slot] = [19, 21, 25];
-    const [flags, next, second] = [slot + 6, slot + 18, slot + 26];
+    // The layout is: version, queue, first sequence, base, size, used, live, then a position and its words per message.
+    const [size, used, position] = [19, 21, 25];
+    const [flags, next, second] = [position + 6, position + 18, position + 26];
     expectLoadResults(plain, key, [
       [truncate, malformed],
       [appendByte, malformed],

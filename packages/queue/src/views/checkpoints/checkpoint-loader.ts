@@ -177,7 +177,7 @@ export class CheckpointLoader {
     return this.#link() ? undefined : "a message belongs to a missing group";
   }
 
-  /** Rebuilds the structures derived from the slots: ready sets, deadlines, outbox order and retention bounds. */
+  /** Rebuilds the structures derived from the positions: ready sets, deadlines, outbox order and retention bounds. */
   #link(): boolean {
     const core = this.#core;
     for (const [id, queue] of this.#queues) {
@@ -186,7 +186,7 @@ export class CheckpointLoader {
         if (!linkPage(core, page, outbox)) return false;
       }
       queue.fifo?.groups.link();
-      outbox.sort((a, b) => a.page.token(a.slot) - b.page.token(b.slot));
+      outbox.sort((a, b) => a.page.token(a.position) - b.page.token(b.position));
       for (const message of outbox) linkToLane(core, message);
       restoreJobTimers(core, queue);
       if (queue.delayChanges !== undefined) core.changingDelays.add(queue);

@@ -27,8 +27,8 @@ import {
   FLAG_ORIGIN,
   FLAG_REISSUED,
   ORIGIN_WORDS,
-  PAGE_SLOTS_MAX,
-  PAGE_SLOTS_MIN,
+  PAGE_POSITIONS_MAX,
+  PAGE_POSITIONS_MIN,
   STATE,
   STATE_MASK,
 } from "../../state/pages/page-layout.ts";
@@ -60,7 +60,8 @@ export function decodePage(
   const size = reader.u16();
   const used = reader.u16();
   const live = reader.u16();
-  const sized = size >= PAGE_SLOTS_MIN && size <= PAGE_SLOTS_MAX && (size & (size - 1)) === 0;
+  const sized =
+    size >= PAGE_POSITIONS_MIN && size <= PAGE_POSITIONS_MAX && (size & (size - 1)) === 0;
   if (!sized || used > size || firstSequence === 0) return undefined;
   const { number, queue } = unit;
   const runs = version === RUN_PAGE_UNIT_VERSION ? readRuns(reader, used, live) : undefined;
@@ -82,11 +83,11 @@ export function decodePage(
 /** Reads the message groups that follow the runs. */
 function decodeGroups(page: QueuePage, reader: ByteReader): boolean {
   if (!decodeFlag(reader)) return page.queue.fifo === undefined;
-  for (let slot = 0; slot < page.used; slot++) {
-    if (page.state(slot) === STATE.dead) continue;
+  for (let position = 0; position < page.used; position++) {
+    if (page.state(position) === STATE.dead) continue;
     const group = reader.varint();
     if (group > FIFO_GROUPS_MAX) return false;
-    page.setGroup(slot, group);
+    page.setGroup(position, group);
   }
   return true;
 }
@@ -100,36 +101,38 @@ function decodeRows(core: Core, page: QueuePage, reader: ByteReader, unitVersion
   let least = 0;
   let lastEntry = 0;
   for (let i = 0; i < live; i++) {
-    const slot = reader.u16();
-    if (slot < least || slot >= used || !decodeSlot(core, page, { slot, reader })) return false;
+    const position = reader.u16();
+    if (position < least || position >= used || !decodePosition(core, page, { position, reader }))
+      return false;
     if (version >= JOB_PAGE_UNIT_VERSION && decodeFlag(reader))
-      page.setJob(slot, decodeJob(reader));
+      page.setJob(position, decodeJob(reader));
     if (version === NOTIFICATION_PAGE_UNIT_VERSION)
-      setNotification(page, slot, readNotification(reader, page.originSequence(slot)));
-    if (isMarked && (page.flags(slot) & FLAG_LEASE) !== 0) setMarks(page, slot, reader.u8());
-    if (page.entry(slot) < lastEntry) page.isInLogOrder = false;
-    lastEntry = page.entry(slot);
-    queue.bodyBytes += sizeOfClass(page.sizeClass(slot));
-    least = slot + 1;
+      setNotification(page, position, readNotification(reader, page.originSequence(position)));
+    if (isMarked && (page.flags(position) & FLAG_LEASE) !== 0)
+      setMarks(page, position, reader.u8());
+    if (page.entry(position) < lastEntry) page.isInLogOrder = false;
+    lastEntry = page.entry(position);
+    queue.bodyBytes += sizeOfClass(page.sizeClass(position));
+    least = position + 1;
   }
   return version === pageUnitVersion(page) && isMarked === hasMarks(page);
 }
 
-function decodeSlot(
+function decodePosition(
   core: Core,
   page: QueuePage,
-  from: { slot: number; reader: ByteReader },
+  from: { position: number; reader: ByteReader },
 ): boolean {
-  const { slot, reader } = from;
-  const at = slot * BASE_WORDS;
+  const { position, reader } = from;
+  const at = position * BASE_WORDS;
   reader.u32s(page.base, at, BASE_WORDS);
-  const flags = page.flags(slot);
+  const flags = page.flags(position);
   const state = flags & STATE_MASK;
   const leaseNeeded = state === STATE.leased || state === STATE.outbox;
   if (state < STATE.delayed || state > STATE.outbox) return false;
-  if (page.next(slot) !== 0) return false;
+  if (page.next(position) !== 0) return false;
   const isFifo = page.queue.fifo !== undefined;
-  if (isFifo && page.group(slot) === 0) return false;
+  if (isFifo && page.group(position) === 0) return false;
   if ((flags & FLAG_REISSUED) !== 0 && !isFifo) return false;
   if ((flags & FLAG_BACKOFF) !== 0 && (flags & STATE_MASK) !== STATE.delayed) return false;
   if (leaseNeeded && (flags & FLAG_LEASE) === 0) return false;
@@ -138,18 +141,18 @@ function decodeSlot(
   if ((flags & FLAG_LEASE) !== 0) {
     const lease = decodeLease(reader);
     if (lease === undefined) return false;
-    page.setLease(slot, lease);
-    if (state === STATE.outbox) page.setTarget(slot, lease.leaseMs, reader.u48());
+    page.setLease(position, lease);
+    if (state === STATE.outbox) page.setTarget(position, lease.leaseMs, reader.u48());
   }
   if ((flags & FLAG_ORIGIN) !== 0) {
     page.origin ??= new Uint32Array(page.size * ORIGIN_WORDS);
-    reader.u32s(page.origin, slot * ORIGIN_WORDS, ORIGIN_WORDS);
-    page.hasMovedMessages ||= page.originQueue(slot) !== 0;
+    reader.u32s(page.origin, position * ORIGIN_WORDS, ORIGIN_WORDS);
+    page.hasMovedMessages ||= page.originQueue(position) !== 0;
   }
   if ((flags & FLAG_FAILED) !== 0) {
     const failure = reader.text();
     if (failure === "" || encodeUtf8(failure).length > FAILURE_BYTES_MAX) return false;
-    page.setFailure(slot, failure);
+    page.setFailure(position, failure);
   }
   return reader.ok;
 }

@@ -25,35 +25,35 @@ export function linkPage(core: Core, page: QueuePage, outbox: Located[]): boolea
 
 function linkMessages(core: Core, page: QueuePage, outbox: Located[]): boolean {
   const { fifo } = page.queue;
-  for (let slot = 0; slot < page.used; slot++) {
-    const state = page.state(slot);
+  for (let position = 0; position < page.used; position++) {
+    const state = page.state(position);
     if (state === STATE.dead) continue;
-    const second = page.enqueuedSecond(slot);
+    const second = page.enqueuedSecond(position);
     page.oldestSecond = Math.min(page.oldestSecond, second);
-    const job = page.job(slot);
-    if (job !== undefined) attachJob(core, page, slot, job);
+    const job = page.job(position);
+    if (job !== undefined) attachJob(core, page, position, job);
     if (fifo !== undefined) {
-      const group = page.group(slot);
+      const group = page.group(position);
       if (!fifo.groups.has(group)) return false;
       if (state === STATE.outbox) fifo.groups.retain(group);
-      else linkLast(core.pool, fifo, page, slot);
-    } else if (!linkToTenant(page, slot)) return false;
-    if (state === STATE.delayed || state === STATE.leased) core.deadlines.insert(page, slot);
-    else if (state === STATE.outbox) outbox.push({ page, slot });
-    else if (fifo === undefined && isInReadyHeap(page, slot)) tenantReady(page, slot);
-    else page.setReady(slot, state === STATE.redelivered);
+      else linkLast(core.pool, fifo, page, position);
+    } else if (!linkToTenant(page, position)) return false;
+    if (state === STATE.delayed || state === STATE.leased) core.deadlines.insert(page, position);
+    else if (state === STATE.outbox) outbox.push({ page, position });
+    else if (fifo === undefined && isInReadyHeap(page, position)) tenantReady(page, position);
+    else page.setReady(position, state === STATE.redelivered);
   }
   return true;
 }
 
 /** Counts a message towards its message group in a standard queue. Returns false if the queue has no such group. */
-function linkToTenant(page: QueuePage, slot: number): boolean {
+function linkToTenant(page: QueuePage, position: number): boolean {
   const { fair } = page.queue;
-  const group = page.group(slot);
+  const group = page.group(position);
   if (group === 0) return true;
   if (fair === undefined || !fair.tenants.has(group)) return false;
-  retainTenant(fair, page, slot);
+  retainTenant(fair, page, position);
   if (fair.tenants.parkedUntil(group) > 0) fair.parked.add(group);
-  if (page.state(slot) === STATE.leased) fair.changeInFlight(group, 1);
+  if (page.state(position) === STATE.leased) fair.changeInFlight(group, 1);
   return true;
 }

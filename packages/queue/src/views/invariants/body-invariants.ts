@@ -18,7 +18,7 @@ export function checkBodyBytes(
 
 function countBodyBytes(page: QueuePage): number {
   let bytes = 0;
-  for (let slot = 0; slot < page.used; slot++)
-    if (page.state(slot) !== STATE.dead) bytes += sizeOfClass(page.sizeClass(slot));
+  for (let position = 0; position < page.used; position++)
+    if (page.state(position) !== STATE.dead) bytes += sizeOfClass(page.sizeClass(position));
   return bytes;
 }

@@ -48,10 +48,10 @@ function countTenants(queue: QueueState, fair: FairState): GroupTally | string {
   for (const page of queue.pages.all()) {
     let grouped = 0;
     let redelivered = 0;
-    for (let slot = 0; slot < page.used; slot++) {
-      const state = page.state(slot);
-      const group = page.group(slot);
-      if (state === STATE.dead || !isInReadyHeap(page, slot)) continue;
+    for (let position = 0; position < page.used; position++) {
+      const state = page.state(position);
+      const group = page.group(position);
+      if (state === STATE.dead || !isInReadyHeap(page, position)) continue;
       if (group > 0 && !fair.tenants.has(group)) return "a message belongs to a missing group";
       counted.increment(group, "messages");
       if (state === STATE.leased) counted.increment(group, "inFlight");
@@ -59,9 +59,9 @@ function countTenants(queue: QueueState, fair: FairState): GroupTally | string {
       counted.increment(group, "ready");
       grouped += 1;
       if (state === STATE.redelivered) redelivered += 1;
-      const priority = priorityOf(page, slot);
+      const priority = priorityOf(page, position);
       const first = counted.first(group, priority);
-      counted.setFirst(group, priority, earlier(fair, first, referenceTo(page, slot)));
+      counted.setFirst(group, priority, earlier(fair, first, referenceTo(page, position)));
     }
     if (page.groupedReady !== grouped || page.groupedRedelivered !== redelivered)
       return "a page has the wrong count of grouped ready messages";

@@ -8,7 +8,7 @@ import { checkAttempt } from "../../apply/receives/receive-fifo.ts";
 import type { Core } from "../../state/core.ts";
 import type { FifoState } from "../../state/order/fifo-state.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
-import { NO_REFERENCE, slotOf } from "../../state/pages/page-pool.ts";
+import { NO_REFERENCE, positionOf } from "../../state/pages/page-pool.ts";
 import type { QueueState } from "../../state/queue.ts";
 
 /** Returns a description of the first violated invariant, or undefined if all hold. */
@@ -43,16 +43,16 @@ function checkGroup(
   let count = 0;
   for (let reference = first; reference !== NO_REFERENCE; ) {
     const page = core.pool.pageOf(reference);
-    const slot = slotOf(reference);
-    const state = page.state(slot);
+    const position = positionOf(reference);
+    const state = page.state(position);
     if (state === STATE.dead || state === STATE.outbox)
       return "links to a deleted or outbox message";
-    if (page.group(slot) !== group) return "links to a message of another group";
-    if (page.previous(slot) !== previous) return "has a broken backward link";
-    if (page.firstSequence + slot <= sequence) return "is out of order";
-    sequence = page.firstSequence + slot;
+    if (page.group(position) !== group) return "links to a message of another group";
+    if (page.previous(position) !== previous) return "has a broken backward link";
+    if (page.firstSequence + position <= sequence) return "is out of order";
+    sequence = page.firstSequence + position;
     previous = reference;
-    reference = page.next(slot);
+    reference = page.next(position);
     count += 1;
   }
   if (groups.last(group) !== previous) return "has the wrong last message";
@@ -60,13 +60,14 @@ function checkGroup(
   if (groups.messageCount(group) < count)
     return "has a message count below the length of its message list";
   const page = first === NO_REFERENCE ? undefined : core.pool.pageOf(first);
-  const state = page?.state(slotOf(first));
+  const state = page?.state(positionOf(first));
   const isReady = state === STATE.fresh || state === STATE.redelivered;
   if (isReady !== groups.ticket(group) > 0 && !(isReady && mayBeParked))
     return isReady
       ? "has a ready first message but no round-robin position"
       : "has a round-robin position but no ready first message";
-  const isMissed = page !== undefined && !fifo.readyHeads.has(page.firstSequence + slotOf(first));
+  const isMissed =
+    page !== undefined && !fifo.readyHeads.has(page.firstSequence + positionOf(first));
   if (isReady && isMissed) return "has a ready first message that move tasks would miss";
   return groups.ticket(group) >= fifo.nextTicket
     ? "has a round-robin position that has not been assigned"

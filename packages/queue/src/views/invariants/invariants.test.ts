@@ -44,7 +44,7 @@ function load(): Core {
 
 interface Found {
   readonly page: QueuePage;
-  readonly slot: number;
+  readonly position: number;
   readonly reference: number;
 }
 
@@ -59,13 +59,13 @@ function all(core: Core, id: number, state: keyof typeof STATE): Found[] {
   return queueOf(core, id)
     .pages.all()
     .flatMap((page) =>
-      Array.from({ length: page.used }, (_, slot) => ({
+      Array.from({ length: page.used }, (_, position) => ({
         page,
-        slot,
-        reference: referenceTo(page, slot),
+        position,
+        reference: referenceTo(page, position),
       })),
     )
-    .filter(({ page, slot }) => page.state(slot) === STATE[state]);
+    .filter(({ page, position }) => page.state(position) === STATE[state]);
 }
 
 function first(core: Core, id: number, state: keyof typeof STATE): Found {
@@ -97,9 +97,9 @@ describe("machine invariants", () => {
     // Returned messages re-enter the outbox without a new lease, so outbox numbers may exceed the token counter.
     const queue = queueOf(core, OUTBOX);
     queue.nextOutboxNumber += 100;
-    for (const { page, slot } of all(core, OUTBOX, "outbox"))
-      page.setLease(slot, {
-        token: page.token(slot) + 100,
+    for (const { page, position } of all(core, OUTBOX, "outbox"))
+      page.setLease(position, {
+        token: page.token(position) + 100,
         leaseMs: 0,
         firstReceived: 1,
         count: 1,
@@ -131,8 +131,8 @@ describe("machine invariants", () => {
     [
       "but 5 are leased or delayed",
       (core) => {
-        const { page, slot } = first(core, PLAIN, "leased");
-        core.deadlines.remove(page, slot);
+        const { page, position } = first(core, PLAIN, "leased");
+        core.deadlines.remove(page, position);
       },
     ],
   ])("the machine check reports: %s", (...violation) => expectReported((core) => core, violation));
@@ -247,12 +247,12 @@ describe("queue invariants", () => {
       [true, "redelivered"],
     ] as const) {
       const core = load();
-      const { page, slot } = first(core, id, state);
-      const isIn = page.isReady(slot, redelivered);
+      const { page, position } = first(core, id, state);
+      const isIn = page.isReady(position, redelivered);
       expect(isIn).toBe(state === bitmap && id !== FAIR);
-      if (isIn) page.clearReady(slot, redelivered);
-      else page.setReady(slot, redelivered);
-      const name = `message ${page.firstSequence + slot} (${state})`;
+      if (isIn) page.clearReady(position, redelivered);
+      else page.setReady(position, redelivered);
+      const name = `message ${page.firstSequence + position} (${state})`;
       expect(findViolation(core)).toBe(`queue ${id}: ${name} disagrees with the ${bitmap} bitmap`);
     }
   });
@@ -275,20 +275,20 @@ describe("queue invariants", () => {
     ],
     [
       "has a lease but a receive count of 0",
-      ({ page, slot }) => page.setLease(slot, { ...lease, count: 0 }),
+      ({ page, position }) => page.setLease(position, { ...lease, count: 0 }),
     ],
     [
       "has a lower receive count than on arrival",
-      ({ page, slot }) => {
+      ({ page, position }) => {
         const origin = { queue: 1, sequence: 1, source: 1, enqueuedSecond: 1, countOnArrival: 2 };
-        page.setOrigin(slot, origin);
-        page.setLease(slot, lease);
+        page.setOrigin(position, origin);
+        page.setLease(position, lease);
       },
     ],
     [
       "has a fencing token that has not been issued",
-      ({ page, slot }) => {
-        page.setLease(slot, { ...lease, token: page.queue.nextToken });
+      ({ page, position }) => {
+        page.setLease(position, { ...lease, token: page.queue.nextToken });
       },
     ],
   ])("the page and message checks report: %s", (...violation) => {
@@ -311,14 +311,14 @@ describe("fair queue invariants", () => {
     const { fair } = queueOf(core, FAIR);
     if (fair === undefined) throw new Error("no groups");
     const leased = first(core, FAIR, "leased");
-    const busy = leased.page.group(leased.slot);
+    const busy = leased.page.group(leased.position);
     const idle = [...fair.tenants.all()].find((tenant) => tenant !== busy) ?? 0;
     return { fair, ready: first(core, FAIR, "fresh"), busy, idle };
   }
 
   it.each<Violation<Of>>([
     ["a message group has no messages", ({ fair }) => fair.tenants.open(NEW_KEY)],
-    ["a message belongs to a missing group", ({ ready }) => ready.page.setGroup(ready.slot, 9)],
+    ["a message belongs to a missing group", ({ ready }) => ready.page.setGroup(ready.position, 9)],
     ["group 1 has 4 messages, counted 3", ({ fair, busy }) => fair.tenants.retain(busy)],
     [
       "group 2 has 3 ready messages, counted 2",
@@ -367,10 +367,10 @@ describe("FIFO queue invariants", () => {
     const leased = first(core, FIFO, "leased");
     const group = fifo?.groups.roundFirst ?? 0;
     const [one, two] = all(core, FIFO, "fresh").filter(
-      ({ page, slot }) => page.group(slot) === group,
+      ({ page, position }) => page.group(position) === group,
     );
     if (fifo === undefined || one === undefined || two === undefined) throw new Error("no groups");
-    const locked = leased.page.group(leased.slot);
+    const locked = leased.page.group(leased.position);
     return { fifo, one, two, group, next: fifo.groups.nextInRound(group), locked };
   }
 
@@ -391,30 +391,33 @@ describe("FIFO queue invariants", () => {
     [
       "not every message is linked into its group's message list",
       ({ fifo, one, group }) => {
-        one.page.setNext(one.slot, NO_REFERENCE);
+        one.page.setNext(one.position, NO_REFERENCE);
         fifo.groups.setLast(group, one.reference);
       },
     ],
     [
       "links to a deleted or outbox message",
       ({ two }, core) => {
-        two.page.setNext(two.slot, first(core, FIFO, "outbox").reference);
+        two.page.setNext(two.position, first(core, FIFO, "outbox").reference);
       },
     ],
     [
       "links to a deleted or outbox message",
       ({ two }, core) => {
-        two.page.setNext(two.slot, first(core, FIFO, "dead").reference);
+        two.page.setNext(two.position, first(core, FIFO, "dead").reference);
       },
     ],
-    ["links to a message of another group", ({ two, next }) => two.page.setGroup(two.slot, next)],
-    ["has a broken backward link", ({ two }) => two.page.setPrevious(two.slot, NO_REFERENCE)],
+    [
+      "links to a message of another group",
+      ({ two, next }) => two.page.setGroup(two.position, next),
+    ],
+    ["has a broken backward link", ({ two }) => two.page.setPrevious(two.position, NO_REFERENCE)],
     [
       "is out of order",
       ({ fifo, one, two, group }) => {
         fifo.groups.setFirst(group, two.reference);
-        two.page.setLinks(two.slot, NO_REFERENCE, one.reference);
-        one.page.setLinks(one.slot, two.reference, NO_REFERENCE);
+        two.page.setLinks(two.position, NO_REFERENCE, one.reference);
+        one.page.setLinks(one.position, two.reference, NO_REFERENCE);
         fifo.groups.setLast(group, one.reference);
       },
     ],

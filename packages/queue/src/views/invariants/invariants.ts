@@ -169,32 +169,32 @@ function checkPage(core: Core, page: QueuePage, count: Count): string | undefine
   let fresh = 0;
   let redelivered = 0;
   let lastEntry = 0;
-  for (let slot = 0; slot < page.used; slot++) {
-    const state = page.state(slot);
-    const isFresh = page.isReady(slot, false);
-    const isRedelivered = page.isReady(slot, true);
+  for (let position = 0; position < page.used; position++) {
+    const state = page.state(position);
+    const isFresh = page.isReady(position, false);
+    const isRedelivered = page.isReady(position, true);
     // In a standard queue, a ready message with a group or a priority is in a heap instead of the bitmaps.
-    const isMarked = page.queue.fifo !== undefined || !isInReadyHeap(page, slot);
+    const isMarked = page.queue.fifo !== undefined || !isInReadyHeap(page, position);
     if (isFresh !== (isMarked && state === STATE.fresh)) {
-      return `${nameOf(page, slot)} disagrees with the fresh bitmap`;
+      return `${nameOf(page, position)} disagrees with the fresh bitmap`;
     }
     if (isRedelivered !== (isMarked && state === STATE.redelivered)) {
-      return `${nameOf(page, slot)} disagrees with the redelivered bitmap`;
+      return `${nameOf(page, position)} disagrees with the redelivered bitmap`;
     }
     if (state === STATE.dead) continue;
     // Storage would skip the page when it looks for live bodies, and lose them.
-    if (page.entry(slot) < lastEntry && page.isInLogOrder)
-      return `${nameOf(page, slot)} is out of log order`;
-    lastEntry = page.entry(slot);
+    if (page.entry(position) < lastEntry && page.isInLogOrder)
+      return `${nameOf(page, position)} is out of log order`;
+    lastEntry = page.entry(position);
     live += 1;
     if (isFresh) fresh += 1;
     if (isRedelivered) redelivered += 1;
     if (state === STATE.fresh) count.fresh += 1;
     if (state === STATE.redelivered) count.redelivered += 1;
-    const found = checkSlot(core, page, slot) ?? checkMarks(core, page, slot);
-    if (found !== undefined) return `${nameOf(page, slot)} ${found}`;
-    if (page.receiveCount(slot) >= COUNT_IN_TABLE) count.inTable += 1;
-    if (page.failure(slot) !== "") count.failed += 1;
+    const found = checkPosition(core, page, position) ?? checkMarks(core, page, position);
+    if (found !== undefined) return `${nameOf(page, position)} ${found}`;
+    if (page.receiveCount(position) >= COUNT_IN_TABLE) count.inTable += 1;
+    if (page.failure(position) !== "") count.failed += 1;
     if (state === STATE.leased) count.leased += 1;
     if (state === STATE.delayed) count.delayed += 1;
     if (state === STATE.outbox) count.outbox += 1;
@@ -209,39 +209,41 @@ function checkPage(core: Core, page: QueuePage, count: Count): string | undefine
 /**
  * Describes a message. It is only called for a violation, because the check at startup may visit ten million messages.
  */
-function nameOf(page: QueuePage, slot: number): string {
-  return `message ${page.firstSequence + slot} (${stateName(page.state(slot))})`;
+function nameOf(page: QueuePage, position: number): string {
+  return `message ${page.firstSequence + position} (${stateName(page.state(position))})`;
 }
 
-function checkSlot(core: Core, page: QueuePage, slot: number): string | undefined {
-  const state = page.state(slot);
+function checkPosition(core: Core, page: QueuePage, position: number): string | undefined {
+  const state = page.state(position);
   const queue = page.queue;
-  if (page.entry(slot) > core.appliedIndex)
+  if (page.entry(position) > core.appliedIndex)
     return "refers to a log entry that has not been applied";
-  const latest = core.now + ((page.flags(slot) & FLAG_ORIGIN) === 0 ? 0 : DUE_MS_MAX);
-  if (page.enqueuedSecond(slot) * 1_000 > latest) return "was enqueued in the future";
-  if (page.enqueuedSecond(slot) < page.oldestSecond) return "is older than its page's lower bound";
+  const latest = core.now + ((page.flags(position) & FLAG_ORIGIN) === 0 ? 0 : DUE_MS_MAX);
+  if (page.enqueuedSecond(position) * 1_000 > latest) return "was enqueued in the future";
+  if (page.enqueuedSecond(position) < page.oldestSecond)
+    return "is older than its page's lower bound";
   if (page.oldestSecond < queue.oldestSecond) return "is older than its queue's lower bound";
-  if ((page.flags(slot) & FLAG_LEASE) === 0) return undefined;
+  if ((page.flags(position) & FLAG_LEASE) === 0) return undefined;
   // An outbox message uses the lease words even if it was never received.
-  if (state !== STATE.outbox && page.receiveCount(slot) < 1)
+  if (state !== STATE.outbox && page.receiveCount(position) < 1)
     return "has a lease but a receive count of 0";
-  if (page.receivesHere(slot) < 0) return "has a lower receive count than on arrival";
-  if (state !== STATE.outbox && page.token(slot) >= queue.nextToken)
+  if (page.receivesHere(position) < 0) return "has a lower receive count than on arrival";
+  if (state !== STATE.outbox && page.token(position) >= queue.nextToken)
     return "has a fencing token that has not been issued";
   return undefined;
 }
 
-function checkMarks(core: Core, page: QueuePage, slot: number): string | undefined {
-  const marks = marksOf(page, slot);
+function checkMarks(core: Core, page: QueuePage, position: number): string | undefined {
+  const marks = marksOf(page, position);
   if (marks === 0) return undefined;
   if (!core.rules.marksWorkerLeases) return "has marks that its feature level lacks";
-  if ((marks & CRASHES_MASK) > page.receivesHere(slot)) return "has more crashes than receives";
+  if ((marks & CRASHES_MASK) > page.receivesHere(position)) return "has more crashes than receives";
   const isWorkers = (marks & MARK_WORKER) !== 0;
-  if (isWorkers && page.token(slot) === 0) return "has the mark of a worker but no fencing token";
+  if (isWorkers && page.token(position) === 0)
+    return "has the mark of a worker but no fencing token";
   if (
     (marks & ~(CRASHES_MASK | MARK_WORKER)) !== 0 &&
-    !(isWorkers && page.state(slot) === STATE.leased)
+    !(isWorkers && page.state(position) === STATE.leased)
   )
     return "is unclaimed or has had a grace, but is not leased to a worker";
   return undefined;

@@ -18,12 +18,12 @@ export function checkJobs(core: Core, queue: QueueState): string | undefined {
   const counted = { inSlots: 0, timers: 0, followUps: 0, attemptLists: 0 };
   for (const page of pages) {
     if ((page.jobs?.expiries?.first ?? -1) >= 0) counted.timers += 1;
-    for (let slot = 0; slot < page.used; slot++) {
-      const job = page.job(slot);
+    for (let position = 0; position < page.used; position++) {
+      const job = page.job(position);
       if (job === undefined) continue;
       if (!core.rules.hasJobRecords) return "a message has a job record below feature level 5";
-      const found = checkJob(page, slot, job);
-      if (found !== undefined) return `message ${page.firstSequence + slot} ${found}`;
+      const found = checkJob(page, position, job);
+      if (found !== undefined) return `message ${page.firstSequence + position} ${found}`;
       if (job.slot !== "") counted.inSlots += 1;
       if (job.followUp !== undefined) counted.followUps += 1;
       if (job.attempts.length > 0) counted.attemptLists += 1;
@@ -52,29 +52,34 @@ function checkParking(core: Core, { groups, fair, reviewFrom }: QueueState): str
   return isLate ? "a parked group is due before the lower bound of the timers" : undefined;
 }
 
-function hasTimer({ jobs }: QueuePage, slot: number): boolean {
+function hasTimer({ jobs }: QueuePage, position: number): boolean {
   const timers = jobs?.expiries;
-  return timers !== undefined && timers.position !== NOT_SET && timers.dueAt <= timers.get(slot);
+  return (
+    timers !== undefined && timers.position !== NOT_SET && timers.dueAt <= timers.get(position)
+  );
 }
 
-function checkJob(page: QueuePage, slot: number, job: Job): string | undefined {
-  const state = page.state(slot);
+function checkJob(page: QueuePage, position: number, job: Job): string | undefined {
+  const state = page.state(position);
   const isInOutbox = state === STATE.outbox;
   if (state === STATE.dead) return "is deleted but has a job record";
   if (page.queue.fifo !== undefined && (job.priority !== "normal" || job.slot !== ""))
     return "has a priority or a slot in a FIFO queue";
-  if ((job.followUp !== undefined) !== (isInOutbox && purposeOf({ page, slot }) === "follow-up"))
+  if (
+    (job.followUp !== undefined) !==
+    (isInOutbox && purposeOf({ page, position }) === "follow-up")
+  )
     return "disagrees with the outbox on whether it is a follow-up message";
   if (isInOutbox && (job.slot !== "" || job.expiresAt > 0))
     return "has a slot or a time to live in the outbox";
-  if (job.expiresAt > 0 && state !== STATE.leased && !hasTimer(page, slot))
+  if (job.expiresAt > 0 && state !== STATE.leased && !hasTimer(page, position))
     return "has no timer for its time to live";
   if ((page.queue.jobs?.slots.get(job.slot)?.length ?? 0) > 2) return "is in an overfull slot";
-  if (isSuccessor(page, slot) && state !== STATE.delayed)
+  if (isSuccessor(page, position) && state !== STATE.delayed)
     return "does not wait for the in-flight message of its slot";
-  const next = successorOf(page, slot);
+  const next = successorOf(page, position);
   if (next === undefined) return undefined;
   if (state !== STATE.leased) return "is waiting although its slot has a newer message";
-  const endsFirst = page.visibleAt(slot) < next.page.visibleAt(next.slot);
+  const endsFirst = page.visibleAt(position) < next.page.visibleAt(next.position);
   return endsFirst ? undefined : "is leased for longer than the next message of its slot waits";
 }

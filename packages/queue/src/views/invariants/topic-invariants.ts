@@ -37,10 +37,10 @@ function checkCopies(core: Core, queue: QueueState): string | undefined {
   for (const lane of queue.lanes?.values() ?? []) {
     let bytes = 0;
     for (const copy of messagesOf(core, lane)) {
-      const [distance, sequence] = [distanceOf(copy), copy.page.firstSequence + copy.slot];
+      const [distance, sequence] = [distanceOf(copy), copy.page.firstSequence + copy.position];
       if (distance === 0 || distance > DISTANCE_MAX || distance >= sequence)
         return `copy ${sequence} has no publish`;
-      bytes += sizeOfClass(copy.page.sizeClass(copy.slot));
+      bytes += sizeOfClass(copy.page.sizeClass(copy.position));
     }
     if (bytes !== lane.copyBytes) return `the size of lane ${lane.target} is wrong`;
   }

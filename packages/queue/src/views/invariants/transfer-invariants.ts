@@ -1,4 +1,4 @@
-/** Checks that the outbox lanes and the shipments in flight agree with the message slots. */
+/** Checks that the outbox lanes and the shipments in flight agree with the message positions. */
 
 import type { Core } from "../../state/core.ts";
 import { findInOutbox, isShipped, isSurvivor, purposeOf } from "../../state/outbox-messages.ts";
@@ -36,11 +36,11 @@ function checkOutbox(
   let moves = 0;
   for (const lane of queue.lanes?.values() ?? []) {
     let previous = 0;
-    for (let position = 0; position < lane.length; position++) {
-      const sequence = lane.at(position);
+    for (let index = 0; index < lane.length; index++) {
+      const sequence = lane.at(index);
       const message = findInOutbox(core, { queue: queue.id, sequence, target: lane.target });
       if (message === undefined) return `message ${sequence} is not in the outbox`;
-      const number = message.page.token(message.slot);
+      const number = message.page.token(message.position);
       if (number <= previous || number >= queue.nextOutboxNumber)
         return `message ${sequence} has the wrong outbox number`;
       previous = number;

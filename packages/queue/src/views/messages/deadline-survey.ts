@@ -13,7 +13,9 @@ export interface ShiftedDeadlines {
   readonly queues: Set<string>;
 }
 
-/** Yields the number of slots or queues that it has just visited, so that the caller can spread the work over time. */
+/**
+ * Yields the number of positions or queues that it has just visited, so that the caller can spread the work over time.
+ */
 export type DeadlineSurvey = Generator<number, ShiftedDeadlines, void>;
 
 /** Starts a survey. The state may change whenever it yields. */
@@ -27,18 +29,18 @@ export function* surveyDeadlines(core: Core, steps: readonly ClockStep[]): Deadl
       const lastSequence = page.firstSequence + page.used - 1;
       const isLast = page === pages.last();
       yield page.used;
-      page = isLast ? undefined : pages.at(pages.positionAfter(lastSequence));
+      page = isLast ? undefined : pages.at(pages.indexAfter(lastSequence));
     }
   }
   return found;
 }
 
 function surveyPage(page: QueuePage, steps: readonly ClockStep[], found: ShiftedDeadlines): void {
-  for (let slot = 0; slot < page.used; slot++) {
-    const state = page.state(slot);
+  for (let position = 0; position < page.used; position++) {
+    const state = page.state(position);
     if (state === STATE.dead) continue;
-    if (state !== STATE.delayed && (page.jobs?.expiresAt(slot) ?? 0) === 0) continue;
-    const storedMs = page.storedSecond(slot) * 1_000;
+    if (state !== STATE.delayed && (page.jobs?.expiresAt(position) ?? 0) === 0) continue;
+    const storedMs = page.storedSecond(position) * 1_000;
     let offsetMs = 0;
     for (const { afterMs, steppedMs } of steps) if (storedMs <= afterMs) offsetMs += steppedMs;
     if (Math.abs(offsetMs) < CLOCK_JUMP_MS_MIN) continue;

@@ -90,9 +90,9 @@ test("explain reports a FIFO queue as full at 120,000 in-flight messages", () =>
   core.addQueue(queue);
   const page = openPage(core, queue, 1, 0);
   for (let sent = 0; sent < 2; sent++) {
-    const slot = appendMessage(core, page, { entry: 1, offset: 16, sizeClass: 1 });
-    joinGroup(core.pool, page, slot, new Uint32Array([1, 0, 0, 0]));
-    putReady(core, page, slot);
+    const position = appendMessage(core, page, { entry: 1, offset: 16, sizeClass: 1 });
+    joinGroup(core.pool, page, position, new Uint32Array([1, 0, 0, 0]));
+    putReady(core, page, position);
   }
   const isFull = [119_999, 120_000].map((inFlight) => {
     queue.inFlight = inFlight;
@@ -172,7 +172,7 @@ test("explain finds no message before the cluster has a secret", () => {
 });
 
 test("deleted messages use up little of the limit of a search", () => {
-  const cap = vi.spyOn(NODE_CAPS, "scannedSlots").mockImplementation((count) => count >= 500);
+  const cap = vi.spyOn(NODE_CAPS, "scannedPositions").mockImplementation((count) => count >= 500);
   onTestFinished(() => cap.mockRestore());
   const driver = new Driver();
   driver.run([
@@ -201,9 +201,9 @@ test("the count ahead includes messages that are stored behind a million others"
   core.addQueue(queue);
   for (let sent = 0; sent < 1_010_003; sent++) {
     const page = openPage(core, queue, 512, 0);
-    const slot = appendMessage(core, page, { entry: 1, offset: 16, sizeClass: 1 });
-    joinTenant(core, page, slot, new Uint32Array([sent < 1_010_000 ? 1 : 2, 0, 0, 0]));
-    putReady(core, page, slot);
+    const position = appendMessage(core, page, { entry: 1, offset: 16, sizeClass: 1 });
+    joinTenant(core, page, position, new Uint32Array([sent < 1_010_000 ? 1 : 2, 0, 0, 0]));
+    putReady(core, page, position);
   }
   // One lease makes the large group noisy, so the last three messages come first.
   const page = must(queue.find(1), "the first page");
@@ -216,7 +216,7 @@ test("the count ahead includes messages that are stored behind a million others"
 });
 
 test("a search continues where it gave up, although pages were freed and added meanwhile", () => {
-  const cap = vi.spyOn(NODE_CAPS, "scannedSlots").mockImplementation((count) => count >= 1);
+  const cap = vi.spyOn(NODE_CAPS, "scannedPositions").mockImplementation((count) => count >= 1);
   onTestFinished(() => cap.mockRestore());
   const driver = new Driver();
   driver.run([

@@ -11,7 +11,7 @@ import { PRIORITIES } from "../../format/messages/message-options.ts";
 import type { Core } from "../../state/core.ts";
 import { locateSent } from "../../state/message-location.ts";
 import { isReady, STATE } from "../../state/pages/page-layout.ts";
-import { NO_REFERENCE, referenceTo, slotOf } from "../../state/pages/page-pool.ts";
+import { NO_REFERENCE, positionOf, referenceTo } from "../../state/pages/page-pool.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import {
   decodeFates,
@@ -27,14 +27,14 @@ import { type MessageView, readyOf, viewMessage } from "./peek-view.ts";
 export const PARTIAL_SEARCH =
   "the message may still exist: its queue or dead-letter queue was not searched completely, because it has too many dead letters or messages from other queues and topics. Retry when that backlog is smaller";
 
-/** The maximum number of slots that are visited to count the messages ahead, which takes a few milliseconds. */
+/** The maximum number of positions that are visited to count the messages ahead, which takes a few milliseconds. */
 const AHEAD_SCAN_MAX = 1_000_000;
-/** The maximum number of slots for the scan that starts at the result of the previous search. */
+/** The maximum number of positions for the scan that starts at the result of the previous search. */
 const NEARBY_SCAN_MAX = 4_096;
 /** The fraction of the scan limit that each later slice of a search may use. Every slice delays the other calls. */
 const CONTINUED_SCAN_PART = 1 / 20;
-/** A search charges this much for skipping the slot of a deleted message, and 1 for testing a live one. */
-const DEAD_SLOT_COST = 1 / 32;
+/** A search charges this much for skipping the position of a deleted message, and 1 for testing a live one. */
+const DEAD_POSITION_COST = 1 / 32;
 /** Counting the messages or groups ahead one by one stops at this number. */
 const AHEAD_MAX = 10_000;
 /** The rank of a message that has the normal priority and is not noisy. Lower ranks are delivered first. */
@@ -73,7 +73,7 @@ export interface ExplainView {
 /** The location of a message. */
 export interface Found {
   readonly page: QueuePage;
-  readonly slot: number;
+  readonly position: number;
 }
 
 /** A search finds the message, gives up (`partial`), or is certain that the queue does not have it (undefined). */
@@ -119,7 +119,7 @@ export function explain(
   const own = ownSequence(core, queue, id);
   const found = findById(core, queue, { id, own, progress });
   if (typeof found === "object") {
-    const postponements = found.page.postponements(found.slot);
+    const postponements = found.page.postponements(found.position);
     return { ...explainFound(core, found), ...(postponements > 0 && { postponements }) };
   }
   const deadLetterQueue = core.queues.get(queue.attributes.deadLetter?.queueId ?? 0);
@@ -132,7 +132,7 @@ export function explain(
     const isPartial = !hasExpired && (found === "partial" || deadLetter === "partial");
     return isPartial ? { ...NOT_FOUND, isPartial } : gone;
   }
-  const message = viewMessage(deadLetter.page, deadLetter.slot);
+  const message = viewMessage(deadLetter.page, deadLetter.position);
   return { ...NOT_FOUND, message, deadLetterQueue: deadLetter.page.queue.id };
 }
 
@@ -164,7 +164,7 @@ function explainGone(
 export function findById(core: Core, queue: QueueState, sought: Sought): SearchResult {
   const { own } = sought;
   const found = own === undefined ? undefined : locateSent(queue, own);
-  if (found !== undefined && found.page.state(found.slot) !== STATE.dead) return found;
+  if (found !== undefined && found.page.state(found.position) !== STATE.dead) return found;
   return findMoved(core, queue, sought);
 }
 
@@ -217,21 +217,21 @@ function findMoved(core: Core, queue: QueueState, { id, progress }: Sought): Sea
   const sequenceNear = progress?.sequenceNear ?? inverterOf(core, id);
   if (progress !== undefined) progress.sequenceNear = sequenceNear;
   const part = progress?.positions.has(queue.id) === true ? CONTINUED_SCAN_PART : 1;
-  const isAtCap = (slots: number): boolean => NODE_CAPS.scannedSlots(slots / part);
+  const isAtCap = (positions: number): boolean => NODE_CAPS.scannedPositions(positions / part);
   const nearby =
     last !== undefined &&
-    queue.pages.positionAfter(last - 1) > 0 &&
+    queue.pages.indexAfter(last - 1) > 0 &&
     scanMoved(
       queue,
       sequenceNear,
-      (slots) => slots >= NEARBY_SCAN_MAX,
+      (positions) => positions >= NEARBY_SCAN_MAX,
       new Map([[queue.id, last]]),
     );
   const found =
     typeof nearby === "object"
       ? nearby
       : scanMoved(queue, sequenceNear, isAtCap, progress?.positions);
-  if (typeof found === "object") lastFound.set(queue, found.page.firstSequence + found.slot);
+  if (typeof found === "object") lastFound.set(queue, found.page.firstSequence + found.position);
   return found;
 }
 
@@ -239,48 +239,48 @@ function findMoved(core: Core, queue: QueueState, { id, progress }: Sought): Sea
 function scanMoved(
   { id, pages }: QueueState,
   sequenceNear: SequenceNear,
-  isAtCap: (slots: number) => boolean,
+  isAtCap: (visited: number) => boolean,
   positions: SearchProgress["positions"] | undefined,
 ): SearchResult {
-  const from = pages.positionAfter((positions?.get(id) ?? 1) - 1);
-  for (let at = from, slots = 0; ; at++) {
+  const from = pages.indexAfter((positions?.get(id) ?? 1) - 1);
+  for (let at = from, visited = 0; ; at++) {
     const page = pages.at(at);
     if (page === undefined) return undefined;
     if (!page.hasMovedMessages || page.live === 0) continue;
     positions?.set(id, page.firstSequence);
-    if (isAtCap(slots)) return "partial";
-    slots += page.live + (page.used - page.live) * DEAD_SLOT_COST;
-    for (let slot = 0; slot < page.used; slot++) {
-      const origin = page.state(slot) === STATE.dead ? 0 : page.originQueue(slot);
+    if (isAtCap(visited)) return "partial";
+    visited += page.live + (page.used - page.live) * DEAD_POSITION_COST;
+    for (let position = 0; position < page.used; position++) {
+      const origin = page.state(position) === STATE.dead ? 0 : page.originQueue(position);
       if (origin === 0) continue;
-      const sequence = page.originSequence(slot);
-      if (sequenceNear(origin, sequence) === sequence) return { page, slot };
+      const sequence = page.originSequence(position);
+      if (sequenceNear(origin, sequence) === sequence) return { page, position };
     }
   }
 }
 
-function explainFound(core: Core, { page, slot }: Found): ExplainView {
+function explainFound(core: Core, { page, position }: Found): ExplainView {
   const { queue } = page;
-  const message = viewMessage(page, slot);
+  const message = viewMessage(page, position);
   if (message.state !== "ready") return { ...NOT_FOUND, message };
-  const restriction = restrictionOf(core, queue, page.group(slot));
+  const restriction = restrictionOf(core, queue, page.group(position));
   const found = { ...NOT_FOUND, message, ...(restriction !== undefined && { restriction }) };
-  if (queue.fifo !== undefined) return explainInGroup(core, found, { page, slot });
+  if (queue.fifo !== undefined) return explainInGroup(core, found, { page, position });
   const noisy = new Set(noisyTenants(queue));
-  const isNoisy = noisy.has(page.group(slot));
-  return { ...found, isNoisy, ahead: countAhead(queue, { page, slot }, noisy) };
+  const isNoisy = noisy.has(page.group(position));
+  return { ...found, isNoisy, ahead: countAhead(queue, { page, position }, noisy) };
 }
 
 /**
  * Counts the ready messages that are delivered first. The order is: by priority, quiet or ungrouped before noisy, then
- * redelivered before fresh, then by sequence number. Pages that may have noisy groups or priorities are scanned slot by
- * slot, up to `AHEAD_SCAN_MAX`.
+ * redelivered before fresh, then by sequence number. Pages that may have noisy groups or priorities are scanned message
+ * by message, up to `AHEAD_SCAN_MAX`.
  */
 function countAhead(queue: QueueState, of: Found, noisy: ReadonlySet<number>): number {
-  const rankOf = (page: QueuePage, slot: number): number =>
-    PRIORITIES.indexOf(priorityOf(page, slot)) * 2 + Number(noisy.has(page.group(slot)));
-  const rank = rankOf(of.page, of.slot);
-  const isRedelivered = of.page.state(of.slot) === STATE.redelivered;
+  const rankOf = (page: QueuePage, position: number): number =>
+    PRIORITIES.indexOf(priorityOf(page, position)) * 2 + Number(noisy.has(page.group(position)));
+  const rank = rankOf(of.page, of.position);
+  const isRedelivered = of.page.state(of.position) === STATE.redelivered;
   const hasRanks = noisy.size > 0 || queue.fair?.hasPriorities === true;
   let ahead = 0;
   let left = AHEAD_SCAN_MAX;
@@ -292,15 +292,15 @@ function countAhead(queue: QueueState, of: Found, noisy: ReadonlySet<number>): n
     const isBefore = page.firstSequence < of.page.firstSequence;
     if (page === of.page || (hasRanks && page.groupedReady > 0)) {
       left -= page.used;
-      for (let slot = 0; slot < page.used; slot++) {
-        const state = page.state(slot);
+      for (let position = 0; position < page.used; position++) {
+        const state = page.state(position);
         if (!isReady(state)) continue;
-        if (rankOf(page, slot) !== rank) {
-          if (rankOf(page, slot) < rank) ahead += 1;
+        if (rankOf(page, position) !== rank) {
+          if (rankOf(page, position) < rank) ahead += 1;
           continue;
         }
         const wasReceived = state === STATE.redelivered;
-        const isEarlier = isBefore || (page === of.page && slot < of.slot);
+        const isEarlier = isBefore || (page === of.page && position < of.position);
         if (wasReceived === isRedelivered ? isEarlier : wasReceived) ahead += 1;
       }
       continue;
@@ -315,8 +315,8 @@ function countAhead(queue: QueueState, of: Found, noisy: ReadonlySet<number>): n
   }
 }
 
-function countInReceiveOrder({ page, slot }: Found): number {
-  const own = referenceTo(page, slot);
+function countInReceiveOrder({ page, position }: Found): number {
+  const own = referenceTo(page, position);
   let ahead = 0;
   for (const reference of readyOf(page.queue)) {
     if (reference === own || ahead === AHEAD_MAX) break;
@@ -326,22 +326,22 @@ function countInReceiveOrder({ page, slot }: Found): number {
 }
 
 /** In a FIFO queue, the blocker is the nearest earlier message of the group that is not ready. */
-function explainInGroup(core: Core, found: ExplainView, { page, slot }: Found): ExplainView {
+function explainInGroup(core: Core, found: ExplainView, { page, position }: Found): ExplainView {
   const { fifo, inFlight } = page.queue;
   if (fifo === undefined) return found;
   const isFull = inFlight >= FIFO_IN_FLIGHT_MAX;
   let ahead = 0;
-  let reference = page.previous(slot);
+  let reference = page.previous(position);
   for (; reference !== NO_REFERENCE && ahead < AHEAD_MAX; ahead++) {
     const before = core.pool.pageOf(reference);
-    const at = slotOf(reference);
+    const at = positionOf(reference);
     if (!isReady(before.state(at))) {
       return { ...found, ahead, blocker: viewMessage(before, at), isFull };
     }
     reference = before.previous(at);
   }
   if (ahead > 0) return { ...found, ahead, isFull };
-  return { ...found, ...groupsAhead(page, slot), isFull };
+  return { ...found, ...groupsAhead(page, position), isFull };
 }
 
 /**
@@ -349,10 +349,10 @@ function explainInGroup(core: Core, found: ExplainView, { page, slot }: Found): 
  */
 function groupsAhead(
   page: QueuePage,
-  slot: number,
+  position: number,
 ): Pick<ExplainView, "ahead" | "isAheadInGroups"> {
   const groups = page.queue.fifo?.groups;
-  const own = page.group(slot);
+  const own = page.group(position);
   let ahead = 0;
   let group = groups?.roundFirst ?? 0;
   while (group !== 0 && group !== own && ahead < AHEAD_MAX) {

@@ -8,8 +8,8 @@ import { STATE } from "../../state/pages/page-layout.ts";
 import type { QueuePage } from "../../state/queue.ts";
 import type { LeaseObserver } from "../../state/statistics/lease-observer.ts";
 
-/** The number of slots that `list` examines, and the number of leases after which it stops. */
-const EXAMINED_SLOTS_MAX = 200_000;
+/** The number of positions that `list` examines, and the number of leases after which it stops. */
+const EXAMINED_POSITIONS_MAX = 200_000;
 const LISTED_LEASES_MAX = 5_000;
 
 /** The lease of a message in flight. */
@@ -50,8 +50,8 @@ export class LeaseView {
   mayRevive(id: QueueId, sequence: number, token: number): boolean {
     const page = this.#core.queues.get(id)?.find(sequence);
     if (page === undefined) return false;
-    const slot = sequence - page.firstSequence;
-    return checkLease(page, slot, token) === SETTLED.ok && isRevivable(page, slot);
+    const position = sequence - page.firstSequence;
+    return checkLease(page, position, token) === SETTLED.ok && isRevivable(page, position);
   }
 
   /** Returns a bounded number of the leases of a queue's oldest messages, ordered by fencing token. */
@@ -59,11 +59,15 @@ export class LeaseView {
     const queue = this.#core.queues.get(id);
     const wanted = Math.min(queue?.inFlight ?? 0, LISTED_LEASES_MAX);
     const leases: CurrentLease[] = [];
-    for (let at = 0, left = EXAMINED_SLOTS_MAX; left > 0 && leases.length < wanted; at++, left--) {
+    for (
+      let at = 0, left = EXAMINED_POSITIONS_MAX;
+      left > 0 && leases.length < wanted;
+      at++, left--
+    ) {
       const page = queue?.pages.at(at);
       if (page === undefined) break;
-      for (let slot = 0; page.lease !== undefined && slot < page.used; slot++, left--) {
-        const lease = leaseAt(page, slot);
+      for (let position = 0; page.lease !== undefined && position < page.used; position++, left--) {
+        const lease = leaseAt(page, position);
         if (lease !== undefined) leases.push(lease);
       }
     }
@@ -75,20 +79,20 @@ export class LeaseView {
     const { secret, queues } = this.#core;
     const page = queues.get(id)?.find(sequence);
     if (page === undefined || secret === undefined) return "";
-    const slot = sequence - page.firstSequence;
-    const origin = page.originQueue(slot);
+    const position = sequence - page.firstSequence;
+    const origin = page.originQueue(position);
     return origin === 0
       ? messageId(secret, id, toSequence(sequence))
-      : messageId(secret, queueId(origin), toSequence(page.originSequence(slot)));
+      : messageId(secret, queueId(origin), toSequence(page.originSequence(position)));
   }
 }
 
-function leaseAt(page: QueuePage, slot: number): CurrentLease | undefined {
-  if (page.state(slot) !== STATE.leased) return undefined;
+function leaseAt(page: QueuePage, position: number): CurrentLease | undefined {
+  if (page.state(position) !== STATE.leased) return undefined;
   return {
-    sequence: page.firstSequence + slot,
-    token: page.token(slot),
-    grantedAtMs: page.visibleAt(slot) - page.leaseMs(slot),
-    worker: page.receivers?.[page.row(slot)]?.worker ?? "",
+    sequence: page.firstSequence + position,
+    token: page.token(position),
+    grantedAtMs: page.visibleAt(position) - page.leaseMs(position),
+    worker: page.receivers?.[page.row(position)]?.worker ?? "",
   };
 }

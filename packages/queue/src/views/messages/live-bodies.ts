@@ -19,11 +19,11 @@ export function forEachLiveBody(core: Core, each: (entry: LogIndex, count: numbe
     }
     let entry = 0;
     let count = 0;
-    for (let slot = 0; slot < page.used; slot++) {
-      if (page.state(slot) === STATE.dead) continue;
-      if (page.entry(slot) !== entry) {
+    for (let position = 0; position < page.used; position++) {
+      if (page.state(position) === STATE.dead) continue;
+      if (page.entry(position) !== entry) {
         if (count > 0) each(entry as LogIndex, count);
-        entry = page.entry(slot);
+        entry = page.entry(position);
         count = 0;
       }
       count += 1;
@@ -53,10 +53,15 @@ export function visitLiveBodies(
     // message was moved there within the Raft group or replaced in its slot.
     const sorted = page.isInLogOrder;
     if (sorted && (page.entry(first) > range.upTo || page.entry(last) < range.from)) continue;
-    for (let slot = first; slot <= last; slot++) {
-      const entry = page.entry(slot);
-      if (entry < range.from || entry > range.upTo || page.state(slot) === STATE.dead) continue;
-      visit(entry as LogIndex, page.offset(slot), owner, (page.firstSequence + slot) as Sequence);
+    for (let position = first; position <= last; position++) {
+      const entry = page.entry(position);
+      if (entry < range.from || entry > range.upTo || page.state(position) === STATE.dead) continue;
+      visit(
+        entry as LogIndex,
+        page.offset(position),
+        owner,
+        (page.firstSequence + position) as Sequence,
+      );
     }
   }
 }

@@ -34,13 +34,14 @@ export function ownSequence(
 function blocksInUse({ nextSequence, partition, pages, jobs }: QueueState): number[] {
   const recent = Math.max(partition?.firstNumber ?? 0, nextSequence - RECENT_SEQUENCES);
   const blocks = [blockOf(nextSequence - 1), blockOf(recent)];
-  if (jobs !== undefined) blocks.push(...jobs.results.keyBlocks(), ...jobs.positions.keyBlocks());
+  if (jobs !== undefined)
+    blocks.push(...jobs.results.keyBlocks(), ...jobs.storedSequences.keyBlocks());
   let block = -1;
   for (let page = pages.at(0); page !== undefined; ) {
     // A page may continue in the next block.
     block = Math.max(block + 1, blockOf(page.firstSequence));
     blocks.push(block);
-    page = pages.at(pages.positionAfter((block + 1) * BLOCK - 1));
+    page = pages.at(pages.indexAfter((block + 1) * BLOCK - 1));
   }
   return blocks.sort((a, b) => b - a);
 }

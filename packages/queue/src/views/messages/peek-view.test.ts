@@ -30,21 +30,21 @@ test("one peek finds a delayed message after 200,000 ready ones", () => {
   const { core, queue } = setUp();
   for (let sent = 0; sent <= 200_000; sent++) {
     const page = openPage(core, queue, 512, 0);
-    const slot = appendMessage(core, page, { entry: 1, offset: 16, sizeClass: 1 });
-    if (sent < 200_000) putReady(core, page, slot);
-    else putDelayed(core, page, slot, 5_000);
+    const position = appendMessage(core, page, { entry: 1, offset: 16, sizeClass: 1 });
+    if (sent < 200_000) putReady(core, page, position);
+    else putDelayed(core, page, position, 5_000);
   }
   const peeked = peek(core, queue.id, { order: "delayed", after: 0, limit: 1 });
   expect(peeked?.messages.map(({ sequence }) => sequence)).toEqual([200_001]);
 });
 
-test("a peek stops after 200,000 slots and pages, and the next one continues from its cursor", () => {
+test("a peek stops after 200,000 positions and pages, and the next one continues from its cursor", () => {
   const { core, queue } = setUp();
   for (let sent = 0; sent < 400 * 512; sent++) {
     const page = openPage(core, queue, 512, 0);
-    const slot = appendMessage(core, page, { entry: 1, offset: 16, sizeClass: 1 });
-    if (slot > 0) putReady(core, page, slot);
-    else putDelayed(core, page, slot, 5_000);
+    const position = appendMessage(core, page, { entry: 1, offset: 16, sizeClass: 1 });
+    if (position > 0) putReady(core, page, position);
+    else putDelayed(core, page, position, 5_000);
   }
   const peeked = (after: number): unknown => {
     const found = peek(core, queue.id, { order: "delayed", after, limit: 1_000 });
@@ -58,9 +58,9 @@ test("one peek finds the next messages to be received among 200,000 grouped mess
   const { core, queue } = setUp();
   const send = (group: number): void => {
     const page = openPage(core, queue, 512, 0);
-    const slot = appendMessage(core, page, { entry: 1, offset: 16, sizeClass: 1 });
-    joinTenant(core, page, slot, new Uint32Array([group, 0, 0, 0]));
-    putReady(core, page, slot);
+    const position = appendMessage(core, page, { entry: 1, offset: 16, sizeClass: 1 });
+    joinTenant(core, page, position, new Uint32Array([group, 0, 0, 0]));
+    putReady(core, page, position);
   };
   const next = (): unknown => {
     const peeked = peek(core, queue.id, { order: "next", after: 0, limit: 3 });
@@ -82,9 +82,9 @@ test("the order 'next' interleaves grouped and ungrouped messages in send order"
   const { core, queue } = setUp();
   for (const group of [0, 0, 1, 0, 2, 1, 0, 0]) {
     const page = openPage(core, queue, 512, 0);
-    const slot = appendMessage(core, page, { entry: 1, offset: 16, sizeClass: 1 });
-    if (group > 0) joinTenant(core, page, slot, new Uint32Array([group, 0, 0, 0]));
-    putReady(core, page, slot);
+    const position = appendMessage(core, page, { entry: 1, offset: 16, sizeClass: 1 });
+    if (group > 0) joinTenant(core, page, position, new Uint32Array([group, 0, 0, 0]));
+    putReady(core, page, position);
   }
   const peeked = peek(core, queue.id, { order: "next", after: 0, limit: 10 });
   expect(peeked?.messages.map(({ sequence }) => sequence)).toEqual([1, 2, 3, 4, 5, 6, 7, 8]);
@@ -145,10 +145,11 @@ test("the order 'next' says that it gave up among messages without attempts left
   queue.attributes = { ...queue.attributes, deadLetter };
   for (let sent = 0; sent <= 200_000; sent++) {
     const page = openPage(core, queue, 512, 0);
-    const slot = appendMessage(core, page, { entry: 1, offset: 16, sizeClass: 1 });
+    const position = appendMessage(core, page, { entry: 1, offset: 16, sizeClass: 1 });
     core.pool.ensureLeasePlane(page);
-    if (sent < 200_000) page.setLease(slot, { token: 1, leaseMs: 1, firstReceived: 1, count: 1 });
-    putReady(core, page, slot);
+    if (sent < 200_000)
+      page.setLease(position, { token: 1, leaseMs: 1, firstReceived: 1, count: 1 });
+    putReady(core, page, position);
   }
   const peeked = peek(core, queue.id, { order: "next", after: 0, limit: 1 });
   expect(peeked).toEqual({ messages: [], hasGivenUp: true });

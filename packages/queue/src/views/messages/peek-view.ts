@@ -17,11 +17,11 @@ import type { FairState } from "../../state/order/fair-state.ts";
 import type { FifoState } from "../../state/order/fifo-state.ts";
 import { envelopeOriginOf } from "../../state/pages/notifications.ts";
 import { isReady, STATE } from "../../state/pages/page-layout.ts";
-import { NO_REFERENCE, referenceTo, slotOf } from "../../state/pages/page-pool.ts";
+import { NO_REFERENCE, positionOf, referenceTo } from "../../state/pages/page-pool.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import { isSuccessor } from "../../state/slots/slot-order.ts";
 
-/** The maximum number of slots and pages that one peek visits, which takes about a millisecond. */
+/** The maximum number of positions and pages that one peek visits, which takes about a millisecond. */
 const STEPS_MAX = 200_000;
 
 /** A peek stops at this total body size, because the caller loads the bodies into memory. */
@@ -119,37 +119,37 @@ class PeekCollector {
     return this.messages.length >= this.#limit || this.#bytes >= BODY_BYTES_MAX;
   }
 
-  add(page: QueuePage, slot: number): void {
-    this.messages.push(viewMessage(page, slot));
-    this.#bytes += sizeOfClass(page.sizeClass(slot));
+  add(page: QueuePage, position: number): void {
+    this.messages.push(viewMessage(page, position));
+    this.#bytes += sizeOfClass(page.sizeClass(position));
   }
 }
 
-/** Builds the view of the live message in `slot`. */
-export function viewMessage(page: QueuePage, slot: number): MessageView {
-  const state = stateOf(page.state(slot));
-  const count = page.receiveCount(slot);
-  const origin = page.originQueue(slot);
-  const source = page.sourceQueue(slot);
-  const sequence = page.firstSequence + slot;
+/** Builds the view of the live message at `position`. */
+export function viewMessage(page: QueuePage, position: number): MessageView {
+  const state = stateOf(page.state(position));
+  const count = page.receiveCount(position);
+  const origin = page.originQueue(position);
+  const source = page.sourceQueue(position);
+  const sequence = page.firstSequence + position;
   const ends = state === "delayed" || state === "in-flight";
-  const job = viewJob(page, slot);
-  const untilMs = job?.waitsForSlot ? (page.job(slot)?.dueAt ?? 0) : page.visibleAt(slot);
-  const envelope = envelopeOriginOf(page, slot);
+  const job = viewJob(page, position);
+  const untilMs = job?.waitsForSlot ? (page.job(position)?.dueAt ?? 0) : page.visibleAt(position);
+  const envelope = envelopeOriginOf(page, position);
   return {
     ...(job !== undefined && { job }),
     ...(envelope !== undefined && { envelope }),
     sequence: sequence as Sequence,
     state,
-    entry: page.entry(slot) as LogIndex,
-    offset: page.offset(slot),
+    entry: page.entry(position) as LogIndex,
+    offset: page.offset(position),
     receiveCount: count,
-    firstReceivedMs: count === 0 ? 0 : page.firstReceived(slot),
+    firstReceivedMs: count === 0 ? 0 : page.firstReceived(position),
     untilMs: ends ? (untilMs as ClusterTimeMs) : undefined,
     originQueue: (origin === 0 ? page.queue.id : origin) as QueueId,
-    originSequence: (origin === 0 ? sequence : page.originSequence(slot)) as Sequence,
+    originSequence: (origin === 0 ? sequence : page.originSequence(position)) as Sequence,
     sourceQueue: source === 0 ? undefined : (source as QueueId),
-    failure: page.failure(slot),
+    failure: page.failure(position),
   };
 }
 
@@ -161,10 +161,10 @@ function viewJob(page: QueuePage, at: number): JobView | undefined {
   return { priority, slot, expiresAt, progress, attempts, ...flags };
 }
 
-function stateOf(slotState: number): MessageState {
-  if (slotState === STATE.delayed) return "delayed";
-  if (slotState === STATE.leased) return "in-flight";
-  return slotState === STATE.outbox ? "moving" : "ready";
+function stateOf(positionState: number): MessageState {
+  if (positionState === STATE.delayed) return "delayed";
+  if (positionState === STATE.leased) return "in-flight";
+  return positionState === STATE.outbox ? "moving" : "ready";
 }
 
 function readyIn(page: QueuePage): number {
@@ -185,22 +185,27 @@ function peekBySequence(queue: QueueState, options: PeekOptions): PeekView {
   const group = options.groupKey && findGroup(queue, options.groupKey);
   if (group === 0) return { messages, nextAfter: undefined };
   let steps = STEPS_MAX;
-  for (let at = queue.pages.positionAfter(after); ; at++) {
+  for (let at = queue.pages.indexAfter(after); ; at++) {
     const page = queue.pages.at(at);
     if (page === undefined) return { messages, nextAfter: undefined };
     steps -= 1;
     const ready = readyIn(page);
     const wanted = order === "ready" ? ready : order === "all" ? page.live : page.live - ready;
     if (wanted === 0) continue;
-    for (let slot = Math.max(0, after + 1 - page.firstSequence); slot < page.used; slot++) {
+    for (
+      let position = Math.max(0, after + 1 - page.firstSequence);
+      position < page.used;
+      position++
+    ) {
       steps -= 1;
-      const slotState = page.state(slot);
-      if (slotState === STATE.dead || (order !== "all" && stateOf(slotState) !== order)) continue;
-      if (group !== undefined && page.group(slot) !== group) continue;
+      const positionState = page.state(position);
+      if (positionState === STATE.dead || (order !== "all" && stateOf(positionState) !== order))
+        continue;
+      if (group !== undefined && page.group(position) !== group) continue;
       // A follow-up message belongs to another queue, which the caller may not be allowed to read.
-      if (page.job(slot)?.followUp !== undefined) continue;
+      if (page.job(position)?.followUp !== undefined) continue;
       if (collector.isFull) return { messages, nextAfter: messages.at(-1)?.sequence };
-      collector.add(page, slot);
+      collector.add(page, position);
     }
     if (steps > 0) continue;
     return { messages, nextAfter: (page.firstSequence + page.used - 1) as Sequence };
@@ -214,9 +219,9 @@ function collectNext(core: Core, ready: Iterable<number>, collector: PeekCollect
     if (collector.isFull || steps === 0) return collector.isFull;
     steps -= 1;
     const page = core.pool.pageOf(reference);
-    const slot = slotOf(reference);
+    const position = positionOf(reference);
     // A receive would dead-letter a message that has reached its maximum receive count instead of delivering it.
-    if (!isExhausted(core, page, slot)) collector.add(page, slot);
+    if (!isExhausted(core, page, position)) collector.add(page, position);
   }
   return true;
 }
@@ -250,9 +255,9 @@ function* readyWithoutGroup({ pages }: QueueState): Generator<number, undefined>
       const page = pages.at(at);
       if (page === undefined) break;
       if ((isRedelivered ? page.redeliveredCount : page.freshCount) === 0) continue;
-      let slot = page.nextReady(0, isRedelivered);
-      for (; slot >= 0; slot = page.nextReady(slot + 1, isRedelivered))
-        yield referenceTo(page, slot);
+      let position = page.nextReady(0, isRedelivered);
+      for (; position >= 0; position = page.nextReady(position + 1, isRedelivered))
+        yield referenceTo(page, position);
     }
   }
   return undefined;
@@ -286,10 +291,10 @@ function* readyOfGroups(core: Core, { groups }: FifoState): Iterable<number> {
     let reference = groups.first(group);
     while (reference !== NO_REFERENCE) {
       const page = core.pool.pageOf(reference);
-      const slot = slotOf(reference);
-      if (!isReady(page.state(slot))) break;
+      const position = positionOf(reference);
+      if (!isReady(page.state(position))) break;
       yield reference;
-      reference = page.next(slot);
+      reference = page.next(position);
     }
   }
 }

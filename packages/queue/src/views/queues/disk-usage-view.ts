@@ -65,9 +65,10 @@ export class DiskUsageView {
     let inTransit = 0;
     for (const target of targets.keys()) inTransit += queue?.lanes?.get(target)?.length ?? 0;
     const isHeld =
-      found?.page.state(found.slot) === STATE.leased && found.page.token(found.slot) === token;
+      found?.page.state(found.position) === STATE.leased &&
+      found.page.token(found.position) === token;
     return {
-      freedBytes: found === undefined ? 0 : sizeOfClass(found.page.sizeClass(found.slot)),
+      freedBytes: found === undefined ? 0 : sizeOfClass(found.page.sizeClass(found.position)),
       resultBytes: omissionReason === "" ? result.length : encodeUtf8(omissionReason).length,
       targets,
       inTransit,
@@ -75,7 +76,7 @@ export class DiskUsageView {
         ? {
             sequence: toSequence(sequence),
             token: fencingToken(token),
-            endsAtMs: found.page.visibleAt(found.slot),
+            endsAtMs: found.page.visibleAt(found.position),
           }
         : undefined,
     };

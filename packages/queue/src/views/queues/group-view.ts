@@ -10,13 +10,13 @@ import { sizeOfClass } from "../../format/messages/size-class.ts";
 import type { Core } from "../../state/core.ts";
 import type { GroupTable } from "../../state/order/group-table.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
-import { NO_REFERENCE, referenceTo, slotOf } from "../../state/pages/page-pool.ts";
+import { NO_REFERENCE, positionOf, referenceTo } from "../../state/pages/page-pool.ts";
 import type { QueueState } from "../../state/queue.ts";
 import { findGroup, type MessageView, viewMessage } from "../messages/peek-view.ts";
 
 /** The maximum number of groups in one view. */
 export const LISTED_GROUPS_MAX = 50;
-/** The maximum number of groups that a view compares, and of index slots that it searches for their messages. */
+/** The maximum number of groups that a view compares, and of index positions that it searches for their messages. */
 const STEPS_MAX = 200_000;
 /** The in-flight messages of a FIFO group come from one receive, so they are among its first messages. */
 const CHAIN_STEPS_MAX = 1_000;
@@ -65,9 +65,9 @@ export class MessageGroupsView {
     let bytes = 0;
     for (const [group, reference] of samplesOf(queue, largestIn(table))) {
       if (reference === NO_REFERENCE || bytes >= SAMPLE_BYTES_MAX) continue;
-      const [page, slot] = [core.pool.pageOf(reference), slotOf(reference)];
-      bytes += sizeOfClass(page.sizeClass(slot));
-      groups.push({ sample: viewMessage(page, slot), messages: table.messageCount(group) });
+      const [page, position] = [core.pool.pageOf(reference), positionOf(reference)];
+      bytes += sizeOfClass(page.sizeClass(position));
+      groups.push({ sample: viewMessage(page, position), messages: table.messageCount(group) });
     }
     return { groups, hasMore: table.count > groups.length };
   }
@@ -96,10 +96,11 @@ function samplesOf(queue: QueueState, groups: readonly number[]): ReadonlyMap<nu
     steps -= 1;
     if (page.live === page.freshCount + page.redeliveredCount + page.groupedReady) continue;
     steps -= page.used;
-    for (let slot = 0; slot < page.used; slot++) {
-      const state = page.state(slot);
+    for (let position = 0; position < page.used; position++) {
+      const state = page.state(position);
       if (state !== STATE.leased && state !== STATE.delayed) continue;
-      if (missing.delete(page.group(slot))) samples.set(page.group(slot), referenceTo(page, slot));
+      if (missing.delete(page.group(position)))
+        samples.set(page.group(position), referenceTo(page, position));
     }
   }
   return samples;
@@ -129,8 +130,8 @@ function leasedInChain({ pool }: Core, first: number): number {
   let reference = first;
   for (let steps = 0; steps < CHAIN_STEPS_MAX && reference !== NO_REFERENCE; steps++) {
     const page = pool.pageOf(reference);
-    if (page.state(slotOf(reference)) === STATE.leased) leased += 1;
-    reference = page.next(slotOf(reference));
+    if (page.state(positionOf(reference)) === STATE.leased) leased += 1;
+    reference = page.next(positionOf(reference));
   }
   return leased;
 }

@@ -75,7 +75,7 @@ export interface LoadRange {
 /** Returns the statistics of the queues in the range, excluding topics and the queues that store cluster settings. */
 export function viewLoads({ queues, queueOrder }: Core, { after, max }: LoadRange): QueueStats[] {
   const loads: QueueStats[] = [];
-  for (let at = positionAfter(queueOrder, after); at < queueOrder.length; at++) {
+  for (let at = indexAfter(queueOrder, after); at < queueOrder.length; at++) {
     if (loads.length >= max) break;
     const queue = queues.get(queueOrder[at] ?? 0);
     if (queue === undefined || isHidden(queue)) continue;
@@ -85,7 +85,7 @@ export function viewLoads({ queues, queueOrder }: Core, { after, max }: LoadRang
 }
 
 /** Returns the position of the first of the ascending `ids` that is above `after`. */
-function positionAfter(ids: readonly number[], after: number): number {
+function indexAfter(ids: readonly number[], after: number): number {
   let low = 0;
   for (let high = ids.length; low < high; ) {
     const middle = (low + high) >>> 1;
@@ -103,7 +103,7 @@ export interface Backlog {
   readonly failed: number;
 }
 
-/** Limits the pages that one view reads slot by slot, because a queue can hold millions of delayed messages. */
+/** Limits the pages that one view reads message by message, because a queue can hold millions of delayed messages. */
 const PAGES_READ_MAX = 4;
 
 /** Describes the backlog of a queue. A queue that does not exist has none. */
@@ -137,11 +137,11 @@ function waitingSinceOf({ pages, available, inFlight, fifo, attributes }: QueueS
  */
 function waitingSinceIn(page: Page, delaySecondsMax: number): number {
   let since = Number.POSITIVE_INFINITY;
-  for (let slot = 0; slot < page.used; slot++) {
-    const state = page.state(slot);
+  for (let position = 0; position < page.used; position++) {
+    const state = page.state(position);
     if (state === STATE.dead || state === STATE.delayed) continue;
-    const enqueued = page.enqueuedSecond(slot);
-    const visible = state === STATE.fresh ? Math.floor(page.visibleAt(slot) / 1_000) : enqueued;
+    const enqueued = page.enqueuedSecond(position);
+    const visible = state === STATE.fresh ? Math.floor(page.visibleAt(position) / 1_000) : enqueued;
     const due = Math.min(visible, enqueued + delaySecondsMax);
     since = Math.min(since, Math.max(due, enqueued));
     // Dead letters, replacements in slots and delayed messages are not stored in the order of their ages.

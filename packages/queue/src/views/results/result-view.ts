@@ -59,20 +59,20 @@ export function viewResult(core: Core, queueId: QueueId, id: Uint8Array): Result
       failure: known.failure === "" ? PARTIAL_SEARCH : `${known.failure} (${PARTIAL_SEARCH})`,
     };
   }
-  const state = found?.page.state(found.slot);
-  const sequence = found === undefined ? 0 : firstSequenceOf(core, found.page, found.slot);
+  const state = found?.page.state(found.position);
+  const sequence = found === undefined ? 0 : firstSequenceOf(core, found.page, found.position);
   // The id of a follow-up message comes from its source, so it may belong to a message in any other partition.
   const mayBeElsewhere = (queue.jobs?.followUps ?? 0) > 0;
   if (found === undefined || sequence === 0 || state === STATE.outbox)
     return kept ?? (mayBeElsewhere ? UNKNOWN : { ...UNKNOWN, sequence: own ?? 0 });
-  const job = found.page.job(found.slot);
+  const job = found.page.job(found.position);
   return {
     status: state === STATE.leased ? "running" : "waiting",
     sequence,
     keepsResult: (job?.keepResultMs ?? 0) > 0,
     value: UNKNOWN.value,
     progress: job?.progress ?? "",
-    failure: found.page.failure(found.slot),
+    failure: found.page.failure(found.position),
     owner: job?.owner,
   };
 }
@@ -85,14 +85,14 @@ export function watchMessage(core: Core, queueId: QueueId, id: Uint8Array): () =
   const queue = core.queues.get(queueId);
   const found = queue && findById(core, queue, { id, own: ownSequence(core, queue, id) });
   if (queue === undefined || typeof found !== "object") return () => false;
-  const position = found.page.firstSequence + found.slot;
-  const sequence = firstSequenceOf(core, found.page, found.slot);
+  const stored = found.page.firstSequence + found.position;
+  const sequence = firstSequenceOf(core, found.page, found.position);
   return () => {
-    const current = core.queues.get(queueId) === queue ? locate(queue, position) : undefined;
+    const current = core.queues.get(queueId) === queue ? locate(queue, stored) : undefined;
     if (current === undefined) return false;
-    const state = current.page.state(current.slot);
+    const state = current.page.state(current.position);
     if (state === STATE.dead || state === STATE.outbox) return false;
     // A replacement in a slot takes over the position.
-    return firstSequenceOf(core, current.page, current.slot) === sequence;
+    return firstSequenceOf(core, current.page, current.position) === sequence;
   };
 }

@@ -105,7 +105,7 @@ export class TopicsView {
       const [first] = messagesOf(this.#core, lane);
       count += lane.length;
       bytes += lane.copyBytes;
-      since = Math.min(since, first?.page.visibleAt(first.slot) ?? since);
+      since = Math.min(since, first?.page.visibleAt(first.position) ?? since);
     }
     return { count, bytes, oldestAgeMs: Math.floor(nowMs - since) };
   }

@@ -45,12 +45,12 @@ export class LaneCursor {
     if (this.#lane === undefined || this.#position >= this.#lane.length) return false;
     this.sequence = this.#lane.at(this.#position);
     const page = must(this.#queue?.find(this.sequence), "a page for each element of a lane");
-    const slot = this.sequence - page.firstSequence;
-    this.entry = logIndex(page.entry(slot));
-    this.number = page.token(slot);
-    this.offset = page.offset(slot);
-    this.bytes = sizeOfClass(page.sizeClass(slot));
-    this.isShipped = isShipped({ page, slot });
+    const position = this.sequence - page.firstSequence;
+    this.entry = logIndex(page.entry(position));
+    this.number = page.token(position);
+    this.offset = page.offset(position);
+    this.bytes = sizeOfClass(page.sizeClass(position));
+    this.isShipped = isShipped({ page, position });
     return true;
   }
 }

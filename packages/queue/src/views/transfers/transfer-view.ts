@@ -212,18 +212,18 @@ export class TransferView {
 
   /** The time of the state machine stands still between entries, so ages need the leader's cluster time, `nowMs`. */
   #view(message: Located, nowMs = 0): OutboxMessage {
-    const { page, slot } = message;
+    const { page, position } = message;
     const { queue } = page;
     const envelope = this.#envelope(message, Math.max(nowMs, this.#core.now));
-    const group = envelope.job?.followUp ? envelope.groupKey?.join() : page.group(slot);
+    const group = envelope.job?.followUp ? envelope.groupKey?.join() : page.group(position);
     return {
       queue: queue.id,
-      sequence: page.firstSequence + slot,
+      sequence: page.firstSequence + position,
       target: envelope.target,
       isShipped: isShipped(message),
-      entry: logIndex(page.entry(slot)),
-      offset: page.offset(slot),
-      bytes: sizeOfClass(page.sizeClass(slot)),
+      entry: logIndex(page.entry(position)),
+      offset: page.offset(position),
+      bytes: sizeOfClass(page.sizeClass(position)),
       orderKey: envelope.isFifo ? `${queue.id}/${envelope.target}/${group}` : undefined,
       envelope,
     };
@@ -231,29 +231,29 @@ export class TransferView {
 
   /** A dead letter keeps its history. Any other message arrives like a new one, but keeps its id. */
   #envelope(message: Located, nowMs: number): Envelope {
-    const { page, slot } = message;
+    const { page, position } = message;
     if (page.queue.topic !== undefined) return envelopeOfCopy(message, nowMs);
-    const origin = originFor(page, slot);
+    const origin = originFor(page, position);
     const keepsHistory = purposeOf(message) === "dead-letter";
-    const job = page.job(slot);
+    const job = page.job(position);
     const followUp = job?.followUp;
     const ageMs = keepsHistory
       ? this.#retainedMs(origin.enqueuedSecond, nowMs)
-      : nowMs - page.visibleAt(slot);
+      : nowMs - page.visibleAt(position);
     return {
       ...(job !== undefined && { job }),
       ...(origin.notification && { notification: origin.notification }),
       ...(purposeOf(message) === "retry" && { isRetry: true }),
-      target: page.targetQueue(slot),
+      target: page.targetQueue(position),
       isFifo: followUp?.isFifo ?? page.queue.fifo !== undefined,
       originQueue: origin.queue,
       originSequence: origin.sequence,
       groupKey: followUp === undefined ? origin.groupKey : wordsOf(followUp.options.groupKey),
       sourceQueue: keepsHistory ? origin.source : 0,
       receiveCount: keepsHistory ? origin.countOnArrival : 0,
-      firstReceivedMs: keepsHistory ? page.firstReceived(slot) : 0,
+      firstReceivedMs: keepsHistory ? page.firstReceived(position) : 0,
       ageMs: keepsHistory || followUp ? Math.max(0, ageMs) : 0,
-      failure: keepsHistory ? page.failure(slot) : "",
+      failure: keepsHistory ? page.failure(position) : "",
     };
   }
 

@@ -58,20 +58,20 @@ export class TransitView {
   isUniqueInTransit({ queueId, sequence }: StoredMessage): boolean {
     const page = this.#core.queues.get(queueId)?.find(sequence);
     if (page === undefined) return false;
-    const slot = sequence - page.firstSequence;
-    return page.state(slot) === STATE.outbox && page.job(slot)?.isUnique === true;
+    const position = sequence - page.firstSequence;
+    return page.state(position) === STATE.outbox && page.job(position)?.isUnique === true;
   }
 
   /** Returns the outbox number of a lane's first message, or infinity if the lane has been emptied. */
   headNumber(lane: OutboxLane): number {
     const head = this.lanes.has(lane) ? this.#messageAt(lane, 0) : undefined;
-    return head?.page.token(head.slot) ?? Number.POSITIVE_INFINITY;
+    return head?.page.token(head.position) ?? Number.POSITIVE_INFINITY;
   }
 
   /** Returns the outbox number of the message at a position of a lane, or the next number if the lane is shorter. */
-  numberAt(lane: OutboxLane, position: number): number {
-    const message = position < lane.length ? this.#messageAt(lane, position) : undefined;
-    return message?.page.token(message.slot) ?? this.nextNumber(lane.source);
+  numberAt(lane: OutboxLane, index: number): number {
+    const message = index < lane.length ? this.#messageAt(lane, index) : undefined;
+    return message?.page.token(message.position) ?? this.nextNumber(lane.source);
   }
 
   /** Returns the last message of each selected lane of a queue. */
@@ -92,8 +92,8 @@ export class TransitView {
   tail(lane: OutboxLane): LaneTail | undefined {
     const last = this.#messageAt(lane, lane.length - 1);
     if (last === undefined) return undefined;
-    const { page, slot } = last;
-    return { lane, number: page.token(slot), queuedAt: page.visibleAt(slot) };
+    const { page, position } = last;
+    return { lane, number: page.token(position), queuedAt: page.visibleAt(position) };
   }
 
   /** Returns the non-empty lanes of a queue or topic, by their targets. */
@@ -114,7 +114,7 @@ export class TransitView {
     for (const lane of queue.lanes?.values() ?? []) {
       for (const message of messagesOf(this.#core, lane)) {
         if (purposeOf(message) === "move") continue;
-        since = Math.min(since, message.page.visibleAt(message.slot));
+        since = Math.min(since, message.page.visibleAt(message.position));
         break;
       }
     }
@@ -130,9 +130,9 @@ export class TransitView {
     }
   }
 
-  #messageAt(lane: OutboxLane, position: number): Located | undefined {
+  #messageAt(lane: OutboxLane, index: number): Located | undefined {
     const { source: queue, target } = lane;
-    return findInOutbox(this.#core, { queue, sequence: lane.at(position), target });
+    return findInOutbox(this.#core, { queue, sequence: lane.at(index), target });
   }
 }
 

@@ -12,7 +12,7 @@ test.each([1, 2])(
     await bench.createWithDeadLetters({ jobs: { historyMs: 3_600_000 } }, { partitions });
     const dead = await bench.deadLetter("q", "failing");
     const cancelled = await bench.sendOne("q", "unwanted");
-    const cap = vi.spyOn(NODE_CAPS, "scannedSlots").mockReturnValue(true);
+    const cap = vi.spyOn(NODE_CAPS, "scannedPositions").mockReturnValue(true);
     onTestFinished(() => cap.mockRestore());
 
     const error = { code: "LIMIT_REACHED", message: PARTIAL_SEARCH };
