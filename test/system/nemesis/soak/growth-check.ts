@@ -22,8 +22,8 @@ const HALF_S_MIN = 300;
  * The bounds, in MiB, milliseconds or descriptors. The fraction allows for fluctuation, the constant for small levels.
  */
 const BOUNDS = {
-  resident: { ofLevel: 0.1, plus: 24 },
-  heap: { ofLevel: 0.15, plus: 16 },
+  outsideHeap: { ofLevel: 0.1, plus: 24 },
+  liveHeap: { ofLevel: 0.15, plus: 16 },
   fileDescriptors: { ofLevel: 0, plus: 6 },
   disk: { ofLevel: 0.2, plus: 96 },
   latencyP50: { ofLevel: 0.5, plus: 10 },
@@ -81,13 +81,13 @@ function checkNode(half: readonly Sample[], id: number, fullS: number): readonly
   if (new Set(seen.map(({ pid }) => pid)).size > 1) return disk;
   const full = seen.filter(({ atS }) => atS >= fullS);
   return [
-    ...checkSeries(node("resident memory"), "MiB", {
-      points: full.map(({ atS, rssBytes }) => ({ atS, value: rssBytes / MIB })),
-      bound: BOUNDS.resident,
+    ...checkSeries(node("memory outside the heap"), "MiB", {
+      points: full.map(({ atS, outsideHeapBytes }) => ({ atS, value: outsideHeapBytes / MIB })),
+      bound: BOUNDS.outsideHeap,
     }),
-    ...checkSeries(node("heap"), "MiB", {
-      points: full.map(({ atS, heldBytes }) => ({ atS, value: heldBytes / MIB })),
-      bound: BOUNDS.heap,
+    ...checkSeries(node("live heap"), "MiB", {
+      points: full.map(({ atS, liveHeapBytes }) => ({ atS, value: liveHeapBytes / MIB })),
+      bound: BOUNDS.liveHeap,
     }),
     ...checkSeries(node("file descriptors"), "", {
       // Clients follow the leaders. Their moves are several times the bound, so they would imitate or hide a leak.

@@ -104,7 +104,11 @@ function panelsOf(samples: readonly Sample[]): readonly Panel[] {
     },
     { title: "messages in the queue", series: [ofLoad("backlog", (s) => s.backlog)] },
     { title: "resident memory, MiB", series: ofNodes((node) => node.rssBytes / MIB) },
-    { title: "heap after collection, MiB", series: ofNodes((node) => node.heldBytes / MIB) },
+    { title: "live heap, MiB", series: ofNodes((node) => node.liveHeapBytes / MIB) },
+    {
+      title: "memory outside the heap, MiB",
+      series: ofNodes((node) => node.outsideHeapBytes / MIB),
+    },
     { title: "disk, MiB", series: ofNodes((node) => node.diskBytes / MIB) },
     { title: "file descriptors", series: ofNodes((node) => node.fileDescriptors) },
     { title: "event loop delay, 99th percentile, ms", series: ofNodes((node) => node.loopMs) },

@@ -11,8 +11,10 @@ export interface NodeSample {
   readonly id: number;
   readonly pid: number;
   readonly rssBytes: number;
-  /** The heap and external memory in use after the last major garbage collection. */
-  readonly heldBytes: number;
+  /** The size of the heap's objects after a full collection. */
+  readonly liveHeapBytes: number;
+  /** The resident memory without V8's heap, which is mainly buffers and native allocations. */
+  readonly outsideHeapBytes: number;
   readonly fileDescriptors: number;
   /** The connections that the load holds open to the node, up to the number of its clients. */
   readonly clientConnections: number;
@@ -110,7 +112,8 @@ function sampleNodes(cluster: Cluster, clients: number): readonly NodeSample[] {
         id,
         pid,
         rssBytes: residentBytes(pid),
-        heldBytes: Number(monitored.heldBytes),
+        liveHeapBytes: Number(monitored.liveHeapBytes),
+        outsideHeapBytes: Number(monitored.outsideHeapBytes),
         fileDescriptors: readdirSync(`/proc/${pid}/fd`).length,
         clientConnections: Math.min(clients, connectionsTo(cluster.url(id))),
         diskBytes: folderBytes(directory),
