@@ -202,7 +202,7 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
   }
 
   send(message: NewMessage, options?: CallOptions, list?: unknown): Promise<Sent> {
-    return this.#producer.send(message, withoutIndex(options, list));
+    return this.#producer.send(message, list === undefined ? options : withoutIndex(options, list));
   }
 
   sendTyped(schema: DataSchema, message: NewMessage, options?: CallOptions): Promise<Sent> {

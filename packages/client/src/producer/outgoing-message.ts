@@ -179,7 +179,7 @@ export function rejectMessageOptions(options: unknown): void {
 
 /** Returns the delay that `delayMs` or `at` asks for. Throws INVALID_ARGUMENT if `at` is too far away. */
 export function delayOf({ delayMs, at }: MessageOptions, timers: Timers): number | undefined {
-  if (at === undefined) return roundUp(delayMs);
+  if (at === undefined) return delayMs === undefined ? undefined : roundUp(delayMs);
   const untilMs = Math.max(0, Math.ceil(epochMsOf(at) - wallMsOf(timers)));
   if (untilMs <= RELAXED_LIMITS.messageDelayMs.max) return untilMs;
   const text = `at is ${new Date(at).toISOString()}; it must be within 366 days from now`;
