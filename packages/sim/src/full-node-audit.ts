@@ -10,6 +10,7 @@ import type { ShortageWorkload } from "./workload/shortage/shortage-workload.ts"
 const PROMISES = {
   readiness: "a node that cannot store committed entries is not ready",
   catchUp: "a full node catches up once its backlog is gone",
+  reserve: "a node that has space again recreates its reserve file",
 } as const;
 
 /** This many sends exceed the segments that a node has ready. */
@@ -56,7 +57,7 @@ export class FullNodeAudit {
     return false;
   }
 
-  /** Checks that the node is not ready while it is behind, and that it catches up once the large queue is empty. */
+  /** Checks that the node is not ready while it is behind, and that it recovers once the large queue is empty. */
   checkCatchUp(): Violation[] {
     const { cluster, workload } = this.#deps;
     const violations: Violation[] = [];
@@ -66,11 +67,21 @@ export class FullNodeAudit {
     };
     if (this.#lag() >= LAG_ENTRIES && this.#isReady()) report(PROMISES.readiness);
     workload.emptyLarge();
-    const hasCaughtUp = (): boolean => this.#lag() === 0 && this.#isReady();
-    for (let ms = 0; ms < CATCH_UP_LIMIT_MS && !hasCaughtUp(); ms += POLL_INTERVAL_MS)
-      cluster.world.runFor(POLL_INTERVAL_MS);
-    if (!hasCaughtUp()) report(PROMISES.catchUp);
+    if (!this.#eventually(() => this.#lag() === 0 && this.#isReady())) report(PROMISES.catchUp);
+    // Without the reserve, a node whose free space is taken again has no room for even the smallest snapshot.
+    else if (!this.#eventually(() => this.#hasReserve())) report(PROMISES.reserve);
     return violations;
+  }
+
+  #eventually(condition: () => boolean): boolean {
+    for (let ms = 0; ms < CATCH_UP_LIMIT_MS && !condition(); ms += POLL_INTERVAL_MS)
+      this.#deps.cluster.world.runFor(POLL_INTERVAL_MS);
+    return condition();
+  }
+
+  #hasReserve(): boolean {
+    const files = this.#deps.cluster.disk(this.node).files();
+    return files.some(({ path, bytes }) => path === "reserve" && bytes > 0);
   }
 
   #isReady(): boolean {

@@ -103,7 +103,7 @@ export class ShortageWorkload {
       const received = call(receiveRequest(queue, { limit, waitMs: 0 }, ids.next()));
       const receipts = receiptsOf(queue, received);
       if (receipts.length > 0) call(settleRequest("tombstone", queue, receipts, ids.next()));
-      else if (received.reply !== undefined) return;
+      else if (this.#isLargeEmpty()) return;
       else {
         // On a slow network, the leases of a large batch expire before it arrives.
         limit = Math.floor(limit / 2);
@@ -136,9 +136,7 @@ export class ShortageWorkload {
   /** Drains the filler queues after the large one, whose jobs therefore have to finish without that space. */
   drain(): void {
     const context = this.#context;
-    const large = this.#queue("large");
-    const machine = context.cluster.leadingReplica(large.group)?.machine;
-    if (machine === undefined || countIn(machine, large) > 0) {
+    if (!this.#isLargeEmpty()) {
       context.later(PAUSE_MS, () => this.drain());
       return;
     }
@@ -182,6 +180,12 @@ export class ShortageWorkload {
       return `${queue.name}: ${machine === undefined ? "no leader" : countIn(machine, queue)}`;
     });
     return counts.join(", ");
+  }
+
+  #isLargeEmpty(): boolean {
+    const large = this.#queue("large");
+    const machine = this.#context.cluster.leadingReplica(large.group)?.machine;
+    return machine !== undefined && countIn(machine, large) === 0;
   }
 
   #requestFor(target: Target): Request {
