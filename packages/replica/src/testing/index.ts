@@ -2,6 +2,8 @@
 export { IDLE_AFTER_MS, SLEEP_MS_MAX, TICK_EVERY_MS } from "../clock/tick-intervals.ts";
 export { Destinations } from "../courier/destinations.ts";
 export { STALLED_AFTER_MS } from "../courier/reply-waits.ts";
+export { REPORT_EXPIRES_MS } from "../health/disk-space.ts";
+export { HANDOVER_MS } from "../health/restricted-queues.ts";
 export { encodeLayout } from "../layout/layout.ts";
 export { HEAD_START_MS } from "../node/idle-detector.ts";
 export type { LostMessage } from "../repair/lost-bodies.ts";

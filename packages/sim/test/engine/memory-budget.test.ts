@@ -10,9 +10,8 @@ import {
   sequence,
 } from "@kqueuey/queue";
 import type { EngineReply, EngineRequest } from "@kqueuey/replica";
+import { HANDOVER_MS, REPORT_EXPIRES_MS } from "@kqueuey/replica/testing";
 import { expect, test } from "vitest";
-import { REPORT_EXPIRES_MS } from "../../../replica/src/health/disk-space.ts";
-import { HANDOVER_MS } from "../../../replica/src/health/restricted-queues.ts";
 import {
   createOf,
   GROUP,
