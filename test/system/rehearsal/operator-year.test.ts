@@ -247,6 +247,6 @@ async function waitUntilHealthy({ site, prometheus }: Rehearsal): Promise<void> 
     'absent(kqueuey_condition{condition!~"disk.*"} == 1) and on () absent(ALERTS{severity="critical"})',
   );
   await expect
-    .poll(() => site.shell("kqueuey doctor || true"), { interval: 2_000 })
+    .poll(() => site.shell("kqueuey doctor --all || true"), { interval: 2_000 })
     .toMatch(/^OK .* the last backup was made/m);
 }

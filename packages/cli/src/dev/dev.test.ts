@@ -272,7 +272,7 @@ describe("dev", () => {
     for (const name of ["node-2", "node-7", ".kqueuey"]) mkdirSync(join(directory, name));
     for (const name of ["node-2.log", "node-2/node.meta", "node-7.log"])
       writeFileSync(join(directory, name), "x");
-    const kept = [".kqueuey", "node-1.log", "node-7", "node-7.log"];
+    const kept = [".kqueuey", "node-1", "node-1.log", "node-7", "node-7.log"];
     expect(await run(directory, "--fresh")).toEqual(kept);
     for (const name of [".kqueuey", "new"])
       expect(await run(join(directory, name))).toContain(".gitignore");

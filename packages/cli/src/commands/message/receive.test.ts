@@ -30,7 +30,7 @@ test.each(["receive", "poll"])(
 test("poll shows the help of receive, and the command list names receive", async () => {
   const t = setUp();
   expect(await t.run("poll", "--help")).toEqual(await t.run("receive", "--help"));
-  expect((await t.run("--help")).out).toMatch(/^ {2}receive\b/m);
+  expect((await t.run("help", "--all")).out).toMatch(/^ {2}receive\b/m);
 });
 
 test("receive reports an empty queue on standard error, except with --json", async () => {

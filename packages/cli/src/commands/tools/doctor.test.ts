@@ -50,7 +50,9 @@ test("doctor shows when a node's certificates expire", async () => {
   onTestFinished(close);
   const t = setUp();
   t.spy.stubStatus([{ clientUrl: url, certificateEndsAtMs: Date.UTC(2099, 0, 2) }]);
-  expect((await t.run("doctor")).out).toMatch(/^OK +node 1 +its cert.* valid until 2099-01-02/m);
+  expect((await t.run("doctor", "--all")).out).toMatch(
+    /^OK +node 1 +its cert.* valid until 2099-01-02/m,
+  );
 });
 
 test.each([
@@ -274,9 +276,11 @@ test("doctor notes that there is no backup, or else shows the age of the last on
   t.spy.stubStatus([{ clientUrl: url }]);
   expect((await t.run("doctor")).out).toMatch(/^NOTE +cluster +no backup has been recorded$/m);
   t.spy.stubStatus([{ clientUrl: url, conditions: ["backup.failed"] }]);
-  expect((await t.run("doctor")).out).not.toMatch(/backupTo|kqueuey doctor/);
+  expect((await t.run("doctor")).out).not.toMatch(/backupTo|next: .*kqueuey doctor/);
   metrics += `kqueuey_last_backup_timestamp_seconds ${Date.now() / 1_000 - 7_200}\n`;
-  expect((await t.run("doctor")).out).toMatch(/^OK +cluster +the last backup was made 2h /m);
+  expect((await t.run("doctor", "--all")).out).toMatch(
+    /^OK +cluster +the last backup was made 2h /m,
+  );
 });
 
 test("NODE_CONDITIONS has exactly the conditions that the troubleshooting guide lists", () => {
