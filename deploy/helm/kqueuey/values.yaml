@@ -63,9 +63,10 @@ drainNotice: 5s
 # Must exceed KQUEUEY_DRAIN_TIMEOUT_MS, which the chart sets to 25s.
 terminationGracePeriodSeconds: 30
 
-# With `required`, the pods are spread evenly over the eligible machines, and a pod stays pending if its machine is full.
-# With `preferred`, pods may then share a machine. A new release defaults to `required` and keeps it. The default is
-# `preferred` for a release from before 1.2.0, with `helm template`, with affinity.podAffinity, and on Kubernetes 1.25.
+# With `preferred`, the default, pods share a machine if no other has room. With `required`, they are spread evenly over
+# the eligible machines, and a pod stays pending if that is impossible, as when local volumes tie two pods to one
+# machine. If this is unset, a release that was installed with `required`, the default of 1.2.0, keeps it unless an
+# upgrade finds two pods on one machine.
 hostSpread: ""
 # Spreads the pods where possible, so that the loss of one zone or machine does not cause a quorum loss.
 topologyKeys: [topology.kubernetes.io/zone, kubernetes.io/hostname]

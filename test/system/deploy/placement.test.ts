@@ -24,6 +24,7 @@ const ZONES: readonly Machine[] = [..."xyzx"].map((zone, at) => ({
   zone,
   usedPercent: [10, 30, 30, 20][at] ?? 0,
 }));
+const REQUIRED = "hostSpread=required";
 
 let plane: ControlPlane | undefined;
 let started: Promise<void> | undefined;
@@ -33,11 +34,17 @@ afterAll(() => plane?.stop());
 test.for<readonly [string, readonly Machine[], string, string]>([
   ["three machines without zones get one pod each", UNEVEN, "", "0 1 2"],
   ["the pods are spread even without topologyKeys", UNEVEN, "topologyKeys=null", "0 1 2"],
-  ["a preferred spread needs no zone labels", UNEVEN, "hostSpread=preferred", "0 1 2"],
+  ["a required spread needs no zone labels", UNEVEN, REQUIRED, "0 1 2"],
   ["three zones get one pod each", ZONES, "", "0 1 2"],
-  ["a pod stays pending instead of sharing a machine", ONE_FULL, "", "0 1 pending"],
-  ["a preferred spread shares a machine if one is full", ONE_FULL, "hostSpread=preferred", "0 0 1"],
-  ["the only machine without a taint gets all pods", ONE_WORKER, "", "0 0 0"],
+  ["a required spread gives three zones one pod each", ZONES, REQUIRED, "0 1 2"],
+  [
+    "a required spread leaves a pod pending if a machine is full",
+    ONE_FULL,
+    REQUIRED,
+    "0 1 pending",
+  ],
+  ["by default, pods share a machine if another is full", ONE_FULL, "", "0 0 1"],
+  ["a required spread ignores a machine with a taint", ONE_WORKER, REQUIRED, "0 0 0"],
 ])("%s", { timeout: 400_000 }, async ([, machines, values, expected], { skip }) => {
   expect(await place(machines, values, skip)).toBe(expected);
 });

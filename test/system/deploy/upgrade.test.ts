@@ -147,11 +147,11 @@ test("deleting the pods ends maintenance mode, although no pod is ready", async 
   expect((await commands()).match(/kqueuey serve/g)).toHaveLength(PODS.length);
 });
 
-test("a new release keeps its cluster id and peers through a scale-up, a volume resize and a reinstallation", async ({
+test("a new release keeps its cluster id, peers and spread through a scale-up, a volume resize and a reinstallation", async ({
   skip,
 }) => {
   const { deploy, helm, kubectl, read, report, setting } = await openNamespace("prod", skip);
-  await deploy();
+  await deploy("--set", "hostSpread=required");
   await report(true, PODS);
   expect(await setting("KQUEUEY_CLUSTER_ID")).toBe("orders.prod");
   await expect(deploy("--set", "nodes=2")).rejects.toThrow("cannot shrink below 3");

@@ -63,13 +63,10 @@ and used the release's name as the id. `helm template` cannot look anything up, 
 {{- $defaultId := ternary (printf "%s.%s" $name $namespace | trunc 100) $name $isNew -}}
 {{- $_ := set $result "clusterId" (dig "metadata" "annotations" "kqueuey/cluster-id" $defaultId $claim) -}}
 {{- $_ := set $result "initialNodes" (dig "metadata" "annotations" "kqueuey/nodes" $initialNodes $claim | int) -}}
-{{- /*
-A required spread could leave a pod pending if existing volumes or pod affinity tie it to the machine of another pod, or
-if Kubernetes is too old for nodeTaintsPolicy.
-*/ -}}
-{{- $canSpread := and $isNew (not (.Values.affinity).podAffinity) (semverCompare ">=1.26.0-0" .Capabilities.KubeVersion.Version) -}}
-{{- $spread := dig "metadata" "annotations" "kqueuey/host-spread" (ternary "required" "preferred" $canSpread) $claim -}}
-{{- $_ := set $result "hostSpread" (.Values.hostSpread | default $spread | toString) -}}
+{{- /* The annotation is immutable, so only the pod template shows that an upgrade has relaxed the spread. */ -}}
+{{- $isRelaxed := and $pod (not (contains "DoNotSchedule" (toJson $pod.spec.topologySpreadConstraints))) -}}
+{{- $spread := dig "metadata" "annotations" "kqueuey/host-spread" "preferred" $claim -}}
+{{- $_ := set $result "hostSpread" (ternary "preferred" $spread (not (empty $isRelaxed))) -}}
 {{- toYaml $result -}}
 {{- end }}
 

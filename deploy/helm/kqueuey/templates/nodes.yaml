@@ -115,7 +115,7 @@ spec:
         {{- else if $installed.connected }}
         annotations:
           kqueuey/cluster-id: {{ $settings.KQUEUEY_CLUSTER_ID | default $installed.clusterId | quote }}
-          kqueuey/host-spread: {{ $installed.hostSpread }}
+          kqueuey/host-spread: {{ include "kqueuey.hostSpread" . }}
           kqueuey/nodes: {{ $installed.initialNodes | quote }}
         {{- end }}
       spec:
