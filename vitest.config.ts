@@ -41,6 +41,7 @@ const LONGEST = [
   "test/system/install/install.test.ts",
   "test/system/platforms/",
   "test/system/deploy/image.test.ts",
+  "test/system/deploy/containers.test.ts",
   "test/system/versions/client-api.test.ts",
   "test/system/deploy/operations.test.ts",
   "test/system/faults/",

@@ -5,8 +5,11 @@
  */
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import type { TestContext } from "vitest";
 import { ROOT } from "../../../scripts/bootstrap.mjs";
-import { at, listAt } from "../harness/rpc.ts";
+import { at, listAt, textAt } from "../harness/rpc.ts";
+import { requireTool } from "../tools/cache.ts";
+import { IMAGE_NODE, TOOLS } from "../tools/catalogue.ts";
 import { run } from "../tools/run.ts";
 
 const BASE_IMAGE = "localhost/base";
@@ -19,11 +22,25 @@ export interface BaseImageParts {
   readonly npmPackage: string;
 }
 
-/** The commands that an image declares. */
-export interface ImageCommands {
+/** What an image declares about its containers. */
+export interface ImageSettings {
   readonly entryPoint: readonly string[];
   readonly defaultArguments: readonly string[];
   readonly healthCheck: readonly string[];
+  readonly env: Readonly<Record<string, string>>;
+  /** `UID:GID` */
+  readonly user: string;
+  readonly workingDirectory: string;
+}
+
+/** Returns the parts of the base image, or skips the calling test if one of them is not installed. */
+export function requireBaseImageParts(skip: TestContext["skip"]): BaseImageParts {
+  const nodePackage = join(requireTool(TOOLS.imageNode, skip), "node_modules", IMAGE_NODE.name);
+  return {
+    rootArchive: join(requireTool(TOOLS.debianRoot, skip), "root.tar"),
+    nodeBinary: join(nodePackage, "bin/node"),
+    npmPackage: join(requireTool(TOOLS.latestNpm, skip), "node_modules/npm"),
+  };
 }
 
 /** Runs a command and returns its output. Throws if the command fails. */
@@ -46,7 +63,7 @@ export class Buildah {
   }
 
   /** Builds a base image, and then the Dockerfile on it. */
-  async build(parts: BaseImageParts): Promise<ImageCommands> {
+  async build(parts: BaseImageParts): Promise<ImageSettings> {
     await this.#buildBaseImage(parts);
     // The OCI format has no field for a health check.
     await this.#call(
@@ -61,6 +78,9 @@ export class Buildah {
       entryPoint: listAt(config, "Entrypoint").map(String),
       defaultArguments: listAt(config, "Cmd").map(String),
       healthCheck: listAt(at(config, "Healthcheck"), "Test").slice(1).map(String),
+      env: Object.fromEntries(listAt(config, "Env").map((each) => String(each).split(/=(.*)/, 2))),
+      user: textAt(config, "User"),
+      workingDirectory: textAt(config, "WorkingDir"),
     };
   }
 

@@ -15,10 +15,8 @@ import { until } from "../harness/until.ts";
 import { namespacesUnavailable } from "../lab/capabilities.ts";
 import { NamespaceNetwork } from "../lab/namespace-network.ts";
 import { certificates } from "../sdk/scenario.ts";
-import { requireTool } from "../tools/cache.ts";
-import { IMAGE_NODE, TOOLS } from "../tools/catalogue.ts";
 import { run } from "../tools/run.ts";
-import { Buildah, type ImageCommands, outputOf } from "./buildah.ts";
+import { Buildah, type ImageSettings, outputOf, requireBaseImageParts } from "./buildah.ts";
 
 const DOCKERFILE = readFileSync(join(ROOT, "deploy/docker/Dockerfile"), "utf8");
 
@@ -40,7 +38,7 @@ const SQS_CLIENT = `
   console.log(QueueUrl);`;
 
 /** The built image, with the network and the volume of its containers. */
-interface Deployment extends ImageCommands {
+interface Deployment extends ImageSettings {
   readonly buildah: Buildah;
   readonly network: NamespaceNetwork;
   readonly volume: string;
@@ -51,23 +49,18 @@ interface Deployment extends ImageCommands {
 async function buildImage(skip: TestContext["skip"]): Promise<Deployment> {
   const reason = namespacesUnavailable();
   if (reason !== undefined) skip(reason);
-  const nodePackage = join(requireTool(TOOLS.imageNode, skip), "node_modules", IMAGE_NODE.name);
-  const parts = {
-    rootArchive: join(requireTool(TOOLS.debianRoot, skip), "root.tar"),
-    nodeBinary: join(nodePackage, "bin/node"),
-    npmPackage: join(requireTool(TOOLS.latestNpm, skip), "node_modules/npm"),
-  };
+  const parts = requireBaseImageParts(skip);
   const folder = mkdtempSync(join(tmpdir(), "kqueuey-image-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   const buildah = new Buildah(folder);
-  const commands = await buildah.build(parts);
+  const settings = await buildah.build(parts);
   const network = await NamespaceNetwork.create(Object.values(HOSTS));
   onTestFinished(() => network.close());
   const enter: Deployment["enter"] = (name, ...flags) => [
     ...network.enter(HOSTS[name]),
     ...buildah.enter(name, ...flags),
   ];
-  return { ...commands, buildah, network, volume: join(folder, "volume"), enter };
+  return { ...settings, buildah, network, volume: join(folder, "volume"), enter };
 }
 
 /** Runs `action` while a new container serves from the volume. It then stops the container and removes it. */

@@ -45,6 +45,19 @@ export const namespacesUnavailable: () => string | undefined = probeOnce(
   },
 );
 
+/** Probes for runc, Docker's init program and private namespaces. It changes nothing outside those namespaces. */
+export const containersUnavailable: () => string | undefined = probeOnce("containers", () =>
+  attempt(
+    [
+      ["runc", "--version"],
+      ["tini-static", "--version"],
+      ["curl", "--version"],
+      ["unshare", "--net", "--pid", "--fork", "--mount-proc", "ip", "link", "add", "type", "veth"],
+    ],
+    [],
+  ),
+);
+
 /** Probes for the kernel's network emulator, which injects delay. */
 export const netemUnavailable: () => string | undefined = probeOnce("tc netem", () => {
   const name = `kqe${process.pid}`;
