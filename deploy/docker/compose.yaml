@@ -7,6 +7,8 @@ x-node: &node
   # node1 builds the image. By default, the other nodes would first look for it in a registry and print an error.
   pull_policy: never
   restart: unless-stopped
+  # As PID 1, a node would ignore a SIGTERM that arrives before Node.js has been loaded.
+  init: true
   # Must exceed drainTimeoutMs, so that a graceful shutdown can finish.
   stop_grace_period: 15s
   mem_limit: 1g

@@ -10,6 +10,7 @@ import { fileURLToPath } from "node:url";
 import { type DevCluster, findDevCluster } from "./dev/discovery.ts";
 import type { CliContext, WorkerHooks } from "./environment.ts";
 import { EXIT_CODE } from "./errors/exit-code.ts";
+import { hasMissedSigterm, TERMINATED_EXIT_CODE } from "./process/early-signal.ts";
 import { isInteractive } from "./process/interactive.ts";
 import { takeLauncherVariables } from "./process/launcher.ts";
 import { fileOutput, outputFlushed } from "./process/output.ts";
@@ -47,6 +48,7 @@ function stop(signal: NodeJS.Signals): void {
 }
 
 function listenToSignals(): void {
+  if (hasMissedSigterm()) process.exit(TERMINATED_EXIT_CODE);
   for (const name of ["SIGINT", "SIGTERM"] as const) process.on(name, () => stop(name));
   process.on("SIGHUP", () => {
     if (reload === undefined) stop("SIGHUP");

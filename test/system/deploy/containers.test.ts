@@ -2,7 +2,7 @@
  * Runs the image with runc: as one container, as the Compose file wires it, and as the chart's pods. Each test has a
  * sandbox of its own, and changes neither the mounts, the network nor the control groups of the machine.
  */
-import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, onTestFailed, onTestFinished, type TestContext, test, vi } from "vitest";
@@ -13,8 +13,9 @@ import { type Container, ContainerEngine, type Image } from "./container-engine.
 import { createComposeServices, renderPods } from "./container-options.ts";
 import { BRIDGE, Sandbox } from "./sandbox.ts";
 
-/** The exit code of a container that was killed. */
+/** The exit codes of a container that SIGKILL or SIGTERM has ended without a graceful shutdown. */
 const KILLED = 137;
+const TERMINATED = 143;
 /** Lets a command outlast an election on a busy machine. */
 const PATIENT = ["--timeout", "60s"];
 const RECEIVE = ["receive", "orders", "--ack", "--wait", "20s", ...PATIENT];
@@ -116,6 +117,73 @@ test("the chart's pods serve with a read-only root, and keep their messages thro
   for (const ordinal of [2, 1, 0])
     expect(await pods[1]?.exec("kqueuey", ...RECEIVE)).toContain(`from pod ${ordinal}`);
 });
+
+test("a pod that waits to join exits on SIGTERM", async ({ skip }) => {
+  const { engine, folder } = await openHost(skip);
+  const podOf = await renderPods("initialNodes=3,nodes=4", folder, skip);
+  const { env, volumes } = pauseAtStart("join", folder);
+  const pod = await engine.start((address) => {
+    const options = podOf(3, address);
+    return {
+      ...options,
+      env: { ...options.env, ...env },
+      volumes: { ...options.volumes, ...volumes },
+    };
+  });
+  // The join step is never resumed, so only the signal can end the pod.
+  await pod.process.waitForOutput(/paused/);
+  expect(await stop(pod, "SIGTERM")).toBe(TERMINATED);
+});
+
+test("a node that gets SIGTERM as PID 1 before it listens to signals exits without serving", async ({
+  skip,
+}) => {
+  const { engine, folder } = await openHost(skip);
+  const { env, volumes, resume } = pauseAtStart("serve", folder);
+  const data = await engine.createVolume("data");
+  const node = await engine.start(() => ({
+    names: ["queue"],
+    env,
+    volumes: { "/data": data, ...volumes },
+  }));
+  await node.process.waitForOutput(/paused/);
+  await node.signal("SIGTERM");
+  resume();
+  expect(await node.exited()).toBe(TERMINATED);
+  expect(readdirSync(data)).toEqual([]);
+});
+
+test("a node of the Compose file exits on SIGTERM even before the program has been loaded", async ({
+  skip,
+}) => {
+  const { engine, folder } = await openHost(skip);
+  const { env, volumes } = pauseAtStart("serve", folder);
+  const services = await createComposeServices(engine);
+  expect(services).toHaveLength(3);
+  for (const { options } of services) {
+    const node = await engine.start(() => ({ ...options, env, volumes }));
+    await node.process.waitForOutput(/paused/);
+    expect(await stop(node, "SIGTERM")).toBe(TERMINATED);
+  }
+});
+
+/** Returns the settings that pause the `kqueuey` command with this argument, before Node loads the program. */
+function pauseAtStart(argument: string, folder: string) {
+  const shared = join(folder, "pause");
+  mkdirSync(shared);
+  const script = `
+    const { existsSync, writeSync } = require("node:fs");
+    if (process.argv.includes("${argument}")) {
+      writeSync(1, "paused\\n");
+      while (!existsSync("/pause/resumed")) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 20);
+    }`;
+  writeFileSync(join(shared, "pause.cjs"), script);
+  return {
+    env: { NODE_OPTIONS: "--require=/pause/pause.cjs" },
+    volumes: { "/pause": shared },
+    resume: () => writeFileSync(join(shared, "resumed"), ""),
+  };
+}
 
 /** Opens a sandbox with an engine for the current test. */
 async function openHost(skip: TestContext["skip"]) {

@@ -60,11 +60,12 @@ spec:
           # The initial nodes take their ids from the pods' ordinals. Every later pod joins, and the cluster assigns its id.
           # Nothing here depends on `nodes`, so a resize restarts no pod. Exit code 2 comes from an image that lacks the
           # join step, or from an invalid setting that the node then reports itself.
+          # As PID 1, the shell ignores SIGTERM without a trap. A trap interrupts `wait`, but not a foreground command.
           command: [sh, -c]
           args:
             - |
+              trap 'exit 143' TERM
               {{- if .Values.maintenance }}
-              trap exit TERM
               sleep infinity & wait
               {{- else }}
               export KQUEUEY_NODE_ID=$((${POD_NAME##*-} + 1))
@@ -79,7 +80,8 @@ spec:
                 unset KQUEUEY_PEERS
                 export KQUEUEY_JOIN={{ include "kqueuey.url" . }}
               fi
-              kqueuey statefulset join --endpoint {{ include "kqueuey.url" . }} || [ $? -eq 2 ] || exit 1
+              kqueuey statefulset join --endpoint {{ include "kqueuey.url" . }} &
+              wait $! || [ $? -eq 2 ] || exit 1
               exec kqueuey serve
               {{- end }}
           ports:
