@@ -156,6 +156,7 @@ test.each([
   ["SignatureDoesNotMatch", "read", "rejected the credentials", {}],
   ["InvalidObjectState", "read", "cannot read a, because it is archived", { reason: "archived" }],
   ["QuotaExceeded", "write", "the bucket is full", { reason: "full" }],
+  ["XMinioAdminBucketQuotaExceeded", "write", "the bucket is full", { reason: "full" }],
 ] as const)("the S3 error %s is reported with its cause", async (code, method, text, details) => {
   const status = code === "ObjectLockedByBucketPolicy" ? 409 : 403;
   const body = `<Error><Code>${code}</Code></Error>`;

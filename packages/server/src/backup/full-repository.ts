@@ -26,7 +26,11 @@ export async function backUpOrFreeSpace(
       throw new KQueueyError(code, `${message}; ${outcome}`, { details });
     };
     const { isPartial } = await pruneForSpace(store, plan.retain, origin).catch((cause: unknown) =>
-      fail(`add space, because pruning failed too: ${errorMessage(cause)}`),
+      fail(
+        isStoreError(cause, "full")
+          ? LOCK_REFUSED
+          : `add space, because pruning failed too: ${errorMessage(cause)}`,
+      ),
     );
     if ((await storedBytes(store)) >= bytesBefore) return fail(isPartial ? LOCKED : NOTHING_FREED);
     if (!plan.canRetry) return fail("pruning has freed space for the next attempt");
@@ -35,6 +39,9 @@ export async function backUpOrFreeSpace(
 }
 
 const LOCKED = "pruning freed nothing, because the repository is in use: try again in 15 minutes";
+/** The lock is the only file that a prune writes. */
+const LOCK_REFUSED =
+  "pruning cannot start, because even its empty lock file was refused: raise the quota or add space, and then lower --retain or backupRetain";
 const NOTHING_FREED =
   "pruning can free nothing more: add space, lower --retain or backupRetain, or delete backups/ID.json of backups that are corrupt (see kqueuey verify) or belong to an earlier cluster";
 

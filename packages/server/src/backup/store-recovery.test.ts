@@ -92,6 +92,15 @@ test("a full store keeps what the rule retains, and the error says that nothing 
   expect(await intact()).toEqual(earlier);
 });
 
+test("a store over its quota refuses even the lock, and the error says to raise the quota", async () => {
+  store.capacityBytes -= 1;
+  await expect(save({ count: 1 })).rejects.toThrow(/lock file was refused: raise the quota/);
+  expect(await listBackups(store)).toEqual(earlier);
+  store.capacityBytes += 1;
+  const added = await save({ count: 1 });
+  expect(await intact()).toEqual([earlier[3], added]);
+});
+
 test("the files of a failed attempt are removed, and do not count as freed space", async () => {
   const { usedBytes } = store;
   store.capacityBytes += earlier[3].addedBytes + 200;
