@@ -1,8 +1,8 @@
 # The image of one KQueuey node. No image is published, so build it from the root of the repository:
 #   docker build --file deploy/docker/Dockerfile --tag kqueuey:1.2.0 .
 
-# Another base image must provide Node.js 24, npm, a shell and /usr/bin/env.
-ARG BASE_IMAGE=docker.io/library/node:24-slim
+# The default has the version in .nvmrc. Another base image must provide Node.js 24, npm, a shell and /usr/bin/env.
+ARG BASE_IMAGE=docker.io/library/node:24.24.0-slim
 
 # The bundle has no native code, so one build on the builder's own architecture serves every target architecture.
 FROM --platform=$BUILDPLATFORM $BASE_IMAGE AS build

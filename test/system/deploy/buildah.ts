@@ -15,7 +15,7 @@ import { run } from "../tools/run.ts";
 const BASE_IMAGE = "localhost/base";
 const IMAGE = "localhost/kqueuey";
 
-/** The paths from which the substitute for `node:24-slim` is assembled. */
+/** The paths from which the substitute for the Dockerfile's base image is assembled. */
 export interface BaseImageParts {
   readonly rootArchive: string;
   readonly nodeBinary: string;

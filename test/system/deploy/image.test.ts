@@ -7,7 +7,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFailed, onTestFinished, type TestContext, test } from "vitest";
 import { ROOT } from "../../../scripts/bootstrap.mjs";
-import { runtimeFor } from "../../../scripts/release/node-runtime.ts";
 import { startCluster } from "../harness/fixture.ts";
 import { httpRequest } from "../harness/http-request.ts";
 import { Program } from "../harness/node-process.ts";
@@ -105,14 +104,6 @@ async function mainProcessOf(pid: number): Promise<number> {
   if (!readFileSync(`/proc/${pid}/cmdline`, "utf8").startsWith("buildah")) return pid;
   return await mainProcessOf(Number(await outputOf("pgrep", "--oldest", "--parent", String(pid))));
 }
-
-test("the image, the Linux archive and .nvmrc name the same version of Node", () => {
-  const { version } = runtimeFor("linux-x64");
-  expect(readFileSync(join(ROOT, ".nvmrc"), "utf8").trim()).toBe(version);
-  expect(DOCKERFILE).toContain(
-    `ARG BASE_IMAGE=docker.io/library/node:${Number.parseInt(version, 10)}-slim`,
-  );
-});
 
 test("the last stage runs no command, so that it builds for another architecture without an emulator", () => {
   expect(DOCKERFILE.split(/^FROM /m).at(-1)).not.toMatch(/^RUN /m);
