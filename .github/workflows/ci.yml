@@ -122,7 +122,10 @@ jobs:
       # Trusted publishing cannot create a package, and the image must not be pushed without the packages.
       - name: Check that both packages exist on npm
         run: npm view kqueuey name && npm view @kqueuey/client name
-      - run: npm run release
+      # This one chart package is both pushed to the registry and attached to the release.
+      - run: npm run release -- --image "ghcr.io/${GITHUB_REPOSITORY,,}"
+      - name: Check that the chart names the image
+        run: helm template release/kqueuey-chart-*.tgz | grep --fixed-strings "ghcr.io/${GITHUB_REPOSITORY,,}:"
       - uses: actions/upload-artifact@v6
         with:
           name: release
@@ -198,13 +201,6 @@ jobs:
       - uses: actions/download-artifact@v7
         with:
           name: release
-      - name: Make the published image the chart's default
-        run: |
-          image="ghcr.io/${GITHUB_REPOSITORY,,}"
-          tar -xzf kqueuey-chart-*.tgz
-          sed -i -e '/# No image is published/d' -e "s|^  repository: .*|  repository: $image|" kqueuey/values.yaml
-          helm package kqueuey --destination chart
-          helm template chart/*.tgz | grep --fixed-strings "$image:${GITHUB_REF_NAME#v}"
       - name: Push the chart
         id: chart
         env:
@@ -212,7 +208,7 @@ jobs:
         run: |
           charts="ghcr.io/${GITHUB_REPOSITORY_OWNER,,}/charts"
           helm registry login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$TOKEN"
-          helm push chart/*.tgz "oci://$charts" 2>&1 | tee push.log
+          helm push kqueuey-chart-*.tgz "oci://$charts" 2>&1 | tee push.log
           digest=$(grep --only-matching --perl-regexp '^Digest: \K\S+' push.log)
           printf '%s\n' "name=$charts/kqueuey" "digest=$digest" >>"$GITHUB_OUTPUT"
       - name: Sign the chart

@@ -14,7 +14,7 @@ import { uncommittedChanges } from "./uncommitted.ts";
 
 const TARGETS = ["packages", "chart", ...PLATFORMS];
 
-const HELP = `Usage: npm run release -- [TARGET...] [--to FOLDER] [--dirty]
+const HELP = `Usage: npm run release -- [TARGET...] [--to FOLDER] [--image NAME] [--dirty]
 
 Builds the given targets, or all of them, with their checksums and a list of their bundled dependencies.
 
@@ -26,18 +26,23 @@ Targets:
 
 Flags:
   --to FOLDER  the output folder (default: release)
+  --image NAME the image repository that the chart uses by default, such as ghcr.io/example/kqueuey
   --dirty      include uncommitted changes instead of refusing them`;
 
 async function main(): Promise<void> {
   const { values, positionals } = readFlags(HELP, {
     allowPositionals: true,
-    options: { dirty: { type: "boolean", default: false }, to: { type: "string" } },
+    options: {
+      dirty: { type: "boolean", default: false },
+      image: { type: "string" },
+      to: { type: "string" },
+    },
   });
   const targets = selectTargets(positionals);
   const problem = values.dirty ? undefined : uncommittedChanges();
   if (problem !== undefined) throw new Error(problem);
   const folder = resolve(values.to ?? join(ROOT, "release"));
-  const paths = await buildInto(folder, (scratch) => buildRelease(targets, scratch));
+  const paths = await buildInto(folder, (scratch) => buildRelease(targets, scratch, values.image));
   for (const path of paths) console.log(relative("", path));
 }
 
@@ -52,11 +57,15 @@ function selectTargets(words: readonly string[]): string[] {
   return [...new Set(targets.length === 0 ? TARGETS : targets)].sort();
 }
 
-async function buildRelease(targets: readonly string[], folder: string): Promise<string[]> {
+async function buildRelease(
+  targets: readonly string[],
+  folder: string,
+  image: string | undefined,
+): Promise<string[]> {
   const artefacts: Artefact[] = [];
   for (const target of targets) {
     if (target === "packages") artefacts.push(...(await packPackages(folder)));
-    else if (target === "chart") artefacts.push(packChart(folder));
+    else if (target === "chart") artefacts.push(packChart(folder, image));
     else artefacts.push(packStandalone(folder, target));
   }
   const sbom = `kqueuey-${VERSION}.cdx.json`;

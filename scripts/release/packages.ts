@@ -23,9 +23,9 @@ export async function packPackages(folder: string): Promise<Artefact[]> {
 }
 
 /** Writes the chart package to `folder`. Helm's usual file name would be the same as that of the npm package. */
-export function packChart(folder: string): Artefact {
+export function packChart(folder: string, image: string | undefined): Artefact {
   const chart = join(folder, "chart");
-  stageChart(chart);
+  stageChart(chart, image);
   const file = `kqueuey-chart-${VERSION}.tgz`;
   writeTarball(chart, join(folder, file), { top: "kqueuey", folders: false });
   return { file, components: [] };

@@ -109,10 +109,15 @@ export function stageCommand(folder: string): void {
   });
 }
 
-/** Stages the Helm chart. */
-export function stageChart(folder: string): void {
+/** Stages the Helm chart. `image` is the repository of a published image, which becomes the chart's default. */
+export function stageChart(folder: string, image: string | undefined): void {
   cpSync(join(ROOT, "deploy/helm/kqueuey"), folder, { recursive: true, filter: isPublished });
   cpSync(join(ROOT, "LICENSE"), join(folder, "LICENSE"));
+  if (image === undefined) return;
+  const path = join(folder, "values.yaml");
+  const values = readFileSync(path, "utf8");
+  const field = /^( {2}# No image is published.*\n)? {2}repository: .*/m;
+  writeFileSync(path, values.replace(field, `  repository: ${image}`));
 }
 
 function isPublished(path: string): boolean {

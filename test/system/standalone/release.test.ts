@@ -70,6 +70,19 @@ test("Helm renders the same manifests from the chart package as from its sources
   expect(await render(join(folder, chart))).toEqual({ ok: true, output });
 });
 
+test("with --image, the chart package defaults to that repository, and SHA256SUMS describes it", async ({
+  skip,
+}) => {
+  const helm = join(requireTool(TOOLS.helm, skip), "env/bin/helm");
+  const [chart, image] = [`kqueuey-chart-${VERSION}.tgz`, "ghcr.io/example/kqueuey"];
+  const result = await build("scripts/release/main.ts", "chart", "--image", image);
+  expect(result).toMatchObject({ ok: true });
+  const helmOutput = async (...args: string[]) => (await run(helm, args, { cwd: folder })).output;
+  expect(await helmOutput("template", chart)).toContain(`image: "${image}:${VERSION}"`);
+  expect(await helmOutput("show", "values", chart)).not.toContain("No image is published");
+  expect(readFileSync(join(folder, "SHA256SUMS"), "utf8")).toContain(checksumsOf(folder, [chart]));
+});
+
 test("an unknown release target is refused before anything is built", async () => {
   expect(await build("scripts/release/main.ts", "chart", "windows")).toEqual({
     ok: false,
