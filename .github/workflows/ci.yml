@@ -1,5 +1,5 @@
 # Runs the gate on every change, and the full suite and fresh seeds every night. A tag such as v1.2.3 runs all of them,
-# and then publishes a release.
+# and then publishes a release. A manual run rehearses a release: it runs everything but publishing, even on a tag.
 # docs/internals/releasing.md lists the settings that publishing needs.
 name: CI
 
@@ -8,6 +8,7 @@ on:
     branches: [main]
     tags: ["v*"]
   pull_request:
+  workflow_dispatch:
   schedule:
     - cron: "17 2 * * *"
 
@@ -30,7 +31,7 @@ jobs:
       fail-fast: false
       matrix:
         os: [ubuntu-24.04, macos-15]
-        node: ["20.19", "24"]
+        node: ["20.19", "24", "26"]
     runs-on: ${{ matrix.os }}
     timeout-minutes: 30
     steps:
@@ -74,8 +75,40 @@ jobs:
       # The script needs root to install system packages.
       - run: sudo env "PATH=$PATH" .ci/run
 
+  # This is the only test of the image on its real base image and with a Docker engine.
+  compose:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    env:
+      COMPOSE_FILE: deploy/docker/compose.yaml
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          persist-credentials: false
+      - run: docker compose build
+      - name: Check that a message survives the replacement of all containers
+        run: |
+          start() {
+            docker compose up --wait --wait-timeout 180
+            for port in 9324 9334 9344; do
+              curl --fail --silent --show-error --retry 60 --retry-delay 1 --retry-all-errors "http://127.0.0.1:$port/readyz"
+            done
+          }
+          start
+          docker compose exec -T node1 kqueuey queue create orders
+          docker compose exec -T node2 kqueuey send orders "first order"
+          docker compose down
+          start
+          docker compose exec -T node3 kqueuey receive orders --ack --wait 20s | grep "first order"
+      - name: Check that every node shuts down gracefully
+        run: |
+          docker compose stop
+          test "$(docker compose ps --all --quiet | xargs docker inspect --format '{{.State.ExitCode}}' | xargs)" = "0 0 0"
+      - if: failure()
+        run: docker compose logs
+
   long-tests:
-    if: github.event_name == 'schedule' || github.ref_type == 'tag'
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch' || github.ref_type == 'tag'
     strategy:
       fail-fast: false
       matrix:
@@ -108,7 +141,7 @@ jobs:
           include-hidden-files: true
 
   build:
-    if: github.ref_type == 'tag'
+    if: github.event_name == 'workflow_dispatch' || github.ref_type == 'tag'
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     steps:
@@ -119,8 +152,10 @@ jobs:
         with:
           node-version-file: .nvmrc
       - run: node scripts/run.mjs --no-build scripts/check-tag.ts "$GITHUB_REF_NAME"
+        if: github.ref_type == 'tag'
       # Trusted publishing cannot create a package, and the image must not be pushed without the packages.
       - name: Check that both packages exist on npm
+        if: github.event_name == 'push'
         run: npm view kqueuey name && npm view @kqueuey/client name
       # This one chart package is both pushed to the registry and attached to the release.
       - run: npm run release -- --image "ghcr.io/${GITHUB_REPOSITORY,,}"
@@ -132,9 +167,15 @@ jobs:
           path: release/
           if-no-files-found: error
           compression-level: 0
+      - name: Build the image for both architectures, without pushing it
+        run: |
+          docker buildx create --use
+          docker buildx build --platform linux/amd64,linux/arm64 --file deploy/docker/Dockerfile .
 
+  # Every other publishing job depends on this one, and is skipped with it.
   publish-image:
-    needs: [test, gate, long-tests, build]
+    if: github.event_name == 'push' && github.ref_type == 'tag'
+    needs: [test, gate, compose, long-tests, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     environment: release
