@@ -56,7 +56,7 @@ const FOLDERS = {
   "queue/src": "format state apply views",
   "storage/src": "io wal api bodies checkpoint repair snapshot group node",
   "replica/src":
-    "api wire links layout clock proposals dedup membership migration health budgets repair snapshot courier workers receives results history inspect partitions metadata schedules startup apply leader group routing placement recovery backup offline node",
+    "api wire links layout clock proposals dedup membership migration health budgets repair snapshot courier workers receives results history inspect partitions metadata schedules startup apply leader group routing placement recovery backup offline node invariants",
   "server/src":
     "host config transport broker observe members backup http auth api declared edge lifecycle",
   "server/src/broker":
@@ -83,6 +83,14 @@ export default {
       severity: "error",
       from: { path: PURE, pathNot: TEST },
       to: NODE_CORE,
+    },
+    {
+      name: "only-the-simulator-checks-engine-invariants",
+      comment:
+        "The checks are too slow for production. Run them through the checker in packages/sim.",
+      severity: "error",
+      from: { pathNot: "^packages/(sim|replica/src/invariants)/" },
+      to: { path: "^packages/replica/(src|dist)/invariants/" },
     },
     {
       name: "raft-and-queue-are-independent",
@@ -168,7 +176,7 @@ export default {
       to: {
         path: "^packages/[^/]+/(src|dist)/",
         pathNot:
-          "^packages/($1/|[^/]+/(src|dist)/(index|(testing|campaign|host)/index|testing/served-node|cluster/admin-client)\\.)",
+          "^packages/($1/|[^/]+/(src|dist)/(index|(testing|campaign|host|invariants)/index|testing/served-node|cluster/admin-client)\\.)",
       },
     },
     {

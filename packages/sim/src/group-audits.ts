@@ -8,6 +8,7 @@ import { Auditor } from "./auditor/auditor.ts";
 import { CalmPeriods } from "./checkers/calm-periods.ts";
 import type { Checker, Violation } from "./checkers/checker.ts";
 import { CrossGroupMessages } from "./checkers/cross-group-messages.ts";
+import { EngineInvariants } from "./checkers/engine-invariants.ts";
 import {
   type CheckerOptions,
   checkersOfGroup,
@@ -62,6 +63,7 @@ export class GroupAudits implements ObservedGroups {
     this.#deps = deps;
     const calm = new CalmPeriods(this, () => deps.isFaultFree());
     this.#global = [
+      new EngineInvariants((id) => this.cluster.process(id)?.engine),
       ...historyCheckers(),
       ...(options.hasGroups ? crossGroupCheckers(this) : [new CrossGroupMessages(this)]),
       ...(options.hasPartitions || options.hasJobs || options.hasTopics ? [calm] : []),

@@ -5,6 +5,7 @@
  */
 export { checkHistory } from "./checkers/check-history.ts";
 export type { Checker, Violation } from "./checkers/checker.ts";
+export { EngineInvariants } from "./checkers/engine-invariants.ts";
 export { WALL_EPOCH_MS } from "./cluster/clocks.ts";
 export { type ProcessServer, SimCluster } from "./cluster/cluster.ts";
 export { HEALTHY_NETWORK } from "./cluster/network.ts";

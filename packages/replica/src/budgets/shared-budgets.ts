@@ -18,6 +18,11 @@ export class SharedBudgets {
   partitionedPolls = 0;
   #leaders: readonly LeaderUsage[] = [];
 
+  /** The number of leaders that share the budgets. */
+  get leaderCount(): number {
+    return this.#leaders.length;
+  }
+
   /** Counts a leader's use until `remove` is called. */
   add(leader: LeaderUsage): void {
     this.#leaders = [...this.#leaders, leader];

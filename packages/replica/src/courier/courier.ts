@@ -91,6 +91,16 @@ export interface CourierDeps
   failed(failure: StoreFailure): void;
 }
 
+/** The private state of {@link Courier}, for the invariant checks. */
+export interface CourierInternals {
+  readonly busy: ReadonlySet<GroupId>;
+  readonly settling: ReadonlyMap<GroupId, LaneResults>;
+  readonly unansweredSinceMs: ReadonlyMap<GroupId, number>;
+  readonly shipsPending: number;
+  readonly isRecalling: boolean;
+  readonly hasLostProposal: boolean;
+}
+
 /** The courier of one period of leadership. */
 export class Courier implements LeaderTask {
   readonly arrivals: Arrivals = new Arrivals(() => this.#deps.machine());
@@ -158,6 +168,18 @@ export class Courier implements LeaderTask {
       destinations: this.#destinations,
       subscriptions: this.#subscriptions,
     });
+  }
+
+  /** The state that the invariant checks read. */
+  get internals(): CourierInternals {
+    return {
+      busy: this.#busy,
+      settling: this.#settling,
+      unansweredSinceMs: this.#unansweredSinceMs,
+      shipsPending: this.#shipsPending,
+      isRecalling: this.#isRecalling,
+      hasLostProposal: this.#pausedUntilMs > 0,
+    };
   }
 
   /** The copies of the publishes in flight, which the leader keeps up to date. */

@@ -53,6 +53,21 @@ interface ReplicaSnapshotsDeps {
   readonly failed: (what: StoreFailure) => void;
 }
 
+/** The private state of {@link ReplicaSnapshots}, for the invariant checks. */
+export interface SnapshotInternals {
+  readonly deps: ReplicaSnapshotsDeps;
+  readonly incoming: Pick<IncomingSnapshot, "transfer">;
+  readonly outgoing: Pick<OutgoingSnapshots, "transfers">;
+  readonly isLoadingCheckpoint: boolean;
+  readonly isRefounding: boolean;
+}
+
+/** The part of the snapshot transfers that the node reads, or drives while the replica is suspended. */
+export type SnapshotAccess = Pick<
+  ReplicaSnapshots,
+  "tick" | "query" | "loadCheckpoint" | "isBehindForSpace" | "internals"
+>;
+
 /** The checkpoints of one replica, and the snapshots that it sends, receives and takes for backups. */
 export class ReplicaSnapshots {
   /** Takes this replica's snapshot for a backup of several groups. */
@@ -104,6 +119,17 @@ export class ReplicaSnapshots {
       machine: () => deps.applier.machine,
       checkpoint: (done) => checkpoints.checkpoint(this.#maintenanceContext(done)),
     });
+  }
+
+  /** The state that the invariant checks read. */
+  get internals(): SnapshotInternals {
+    return {
+      deps: this.#deps,
+      incoming: this.#incoming,
+      outgoing: this.outgoing,
+      isLoadingCheckpoint: this.#isLoadingCheckpoint,
+      isRefounding: this.isRefounding,
+    };
   }
 
   /** Fires the timers of the snapshot transfers. */

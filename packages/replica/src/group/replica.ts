@@ -56,7 +56,7 @@ import type { RaftPacket } from "../wire/frame.ts";
 import type { SnapshotMessage } from "../wire/snapshot-message.ts";
 import type { WorkQueries } from "../workers/work-queries.ts";
 import type { ReplicaDeps } from "./replica-deps.ts";
-import { ReplicaSnapshots } from "./replica-snapshots.ts";
+import { ReplicaSnapshots, type SnapshotAccess } from "./replica-snapshots.ts";
 import { RunSchedule } from "./run-schedule.ts";
 import { scrubReplicaFiles } from "./scrubbed-files.ts";
 
@@ -226,12 +226,13 @@ export class Replica {
     return this.#store.stats();
   }
 
-  /** The part of the snapshot transfers that the node reads, or drives while this replica is suspended. */
-  get snapshots(): Pick<
-    ReplicaSnapshots,
-    "tick" | "query" | "loadCheckpoint" | "isBehindForSpace"
-  > {
+  get snapshots(): SnapshotAccess {
     return this.#snapshots;
+  }
+
+  /** The state that the invariant checks read. */
+  get internals(): { leadership: Leadership | undefined; receives: ReceiveRegistry } {
+    return { leadership: this.#leadership, receives: this.#receiveRegistry };
   }
 
   get raft(): Raft {

@@ -14,6 +14,16 @@ export class PendingReads {
   /** The confirmed reads that wait for the state machine, ordered by index. */
   readonly #confirmed: { readonly index: LogIndex; readonly read: PendingRead }[] = [];
 
+  /** The number of reads that Raft has not confirmed yet. */
+  get unconfirmed(): number {
+    return this.#unconfirmed.size;
+  }
+
+  /** The lowest index for which a confirmed read waits, or infinity if none waits. */
+  get lowestAwaitedIndex(): number {
+    return this.#confirmed.reduce((lowest, { index }) => Math.min(lowest, index), Infinity);
+  }
+
   /** Registers a read and returns the context to pass to Raft. */
   add(read: PendingRead): number {
     const context = this.#nextContext++;

@@ -25,7 +25,6 @@ import { ResponseBudget } from "../budgets/response-budget.ts";
 import type { Replica } from "../group/replica.ts";
 import type { ClusterHealth } from "../health/cluster-health.ts";
 import type { NodeReport } from "../health/peer-status.ts";
-import { hasIntactLog } from "../health/voter-readiness.ts";
 import type { Layout } from "../layout/layout.ts";
 import { METADATA_GROUP } from "../layout/layout.ts";
 import type { AddressBook } from "../membership/address-book.ts";
@@ -37,15 +36,14 @@ import { PausedQueues } from "../receives/paused-queues.ts";
 import type { PeerRepair } from "../repair/peer-repair.ts";
 import type { CommandStager } from "../routing/command-stager.ts";
 import type { FrameDispatcher } from "../routing/frame-dispatcher.ts";
-import { createPeerRepair } from "../routing/group-senders.ts";
 import { GroupTable } from "../routing/group-table.ts";
 import type { Router } from "../routing/router.ts";
-import { isAbandoned } from "../startup/hosting.ts";
 import { type Phase, Startup } from "../startup/startup.ts";
 import { FatalErrors } from "./fatal-errors.ts";
 import { IdleDetector } from "./idle-detector.ts";
 import { NodePeers } from "./node-peers.ts";
 import { NodeReadiness } from "./node-readiness.ts";
+import { createNodeRepair } from "./node-repair.ts";
 import { createNodeRouting } from "./node-routing.ts";
 import { NodeTimers } from "./node-timers.ts";
 import { PlacementController } from "./placement-controller.ts";
@@ -124,15 +122,8 @@ export class NodeEngine {
     this.#router = router;
     this.#dispatcher = dispatcher;
     this.partitions = createPartitionRouter(config, this, this.#replicas.budgets, ports);
-    this.#repair = createPeerRepair(ports, {
+    this.#repair = createNodeRepair(ports, this.#replicas, {
       links: this.#peers.links,
-      peers: (group) => this.#replicas.otherMembers(group),
-      isAbandoned: (group) => isAbandoned(this.layout, group),
-      hasIntactLog: (group, entry) => {
-        // Until its replica is loaded, the node cannot tell. The peer will ask again.
-        const replica = this.#replicas.get(group);
-        return replica !== undefined && hasIntactLog(replica.raft.status(), entry);
-      },
       later: (task) => this.#later(task),
       log: events.log,
     });
@@ -442,6 +433,11 @@ export class NodeEngine {
   /** Decides which nodes may connect, and records the addresses of new members. */
   get addressBook(): Pick<AddressBook, "introduce" | "checkPeer"> {
     return this.#peers.addressBook;
+  }
+
+  /** The state that the invariant checks read. */
+  get internals(): { router: Router; budgets: ReplicaSet["budgets"] } {
+    return { router: this.#router, budgets: this.#replicas.budgets };
   }
 
   // --- internals --------------------------------------------------------------------------------

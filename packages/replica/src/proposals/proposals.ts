@@ -46,6 +46,11 @@ export class Proposals {
     this.#builder = new EntryBuilder(buffers);
   }
 
+  /** The proposed entries that are not yet applied, for the invariant checks. */
+  get entriesInFlight(): Pick<TransientMap<LogIndex, InFlight>, "get"> {
+    return this.#inFlight;
+  }
+
   /** The bytes of accepted commands that are not yet applied. */
   get bytes(): number {
     return this.#builder.bytes + this.#inFlightBytes;

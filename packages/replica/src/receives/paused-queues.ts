@@ -15,6 +15,11 @@ export class PausedQueues {
     return this.#paused.has(queue);
   }
 
+  /** Returns true if the queue has been resumed, and `takeResumed` has not returned it yet. */
+  isResuming(queue: QueueId): boolean {
+    return this.#resumed.includes(queue);
+  }
+
   /** Replaces the set of paused queues. */
   set(queues: Iterable<QueueId>): void {
     const paused = new Set(queues);

@@ -34,7 +34,8 @@ export interface Waiter {
   reserved: number;
 }
 
-interface QueueWaiters {
+/** The wait queue and the reservations of one message queue. */
+export interface QueueWaiters {
   /** The spare polls, which are not in `line`. The set is created for the first one. */
   spares: Set<Waiter> | undefined;
   line: Waiter[];
@@ -72,6 +73,11 @@ export class Waiters {
   constructor(limit: number, waitingElsewhere: () => number = () => 0) {
     this.#waitingElsewhere = waitingElsewhere;
     this.#limit = limit;
+  }
+
+  /** The queues that have waiters or reservations, for the invariant checks. */
+  get queues(): ReadonlyMap<QueueId, Readonly<QueueWaiters>> {
+    return this.#queues;
   }
 
   /** The number of waiting receives. */

@@ -29,6 +29,10 @@ export class Watches {
   #count = 0;
   #nextExpiryMs = 0;
 
+  get size(): number {
+    return this.#count;
+  }
+
   has(queue: QueueId): boolean {
     return this.#count > 0 && this.#byQueue.has(queue);
   }

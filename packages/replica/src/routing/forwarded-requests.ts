@@ -61,6 +61,12 @@ interface Requester {
   readonly serial: number;
 }
 
+/** The private state of {@link ForwardedRequests}, for the invariant checks. */
+export interface ForwardedInternals {
+  readonly forwarded: Pick<TransientMap<string, Forwarded>, "size" | "values">;
+  readonly unsentReplies: ReadonlyMap<string, Requester>;
+}
+
 /** The requests that peers have forwarded to this node. */
 export class ForwardedRequests {
   readonly #deps: ForwardedRequestsDeps;
@@ -77,6 +83,11 @@ export class ForwardedRequests {
   constructor(callsMax: number, deps: ForwardedRequestsDeps) {
     this.#callsMax = callsMax;
     this.#deps = deps;
+  }
+
+  /** The state that the invariant checks read. */
+  get internals(): ForwardedInternals {
+    return { forwarded: this.#forwarded, unsentReplies: this.#unsentReplies };
   }
 
   /** True if responses are waiting for room on a link, which no input announces. */

@@ -69,7 +69,8 @@ export interface RouterDeps extends ForwardedRequestsDeps {
   completed?(reply: EngineReply): void;
 }
 
-interface Call {
+/** A call in flight. */
+export interface Call {
   readonly serial: number;
   readonly group: GroupId;
   request: TracedRequest;
@@ -93,6 +94,16 @@ type CallState =
   | { readonly kind: "waiting"; readonly untilMs: number }
   | { readonly kind: "local"; readonly ticket: Ticket }
   | { readonly kind: "forwarded"; readonly node: NodeId };
+
+/** The private state of {@link Router}, for the invariant checks. */
+export interface RouterInternals {
+  readonly id: NodeId;
+  readonly calls: Pick<TransientMap<number, Call>, "get" | "values">;
+  readonly waiting: ReadonlySet<Call>;
+  readonly unchecked: readonly Call[];
+  readonly leaders: ReadonlyMap<GroupId, NodeId | 0>;
+  readonly scanDueMs: number;
+}
 
 /** Routes this node's calls. */
 export class Router {
@@ -133,6 +144,18 @@ export class Router {
     this.forwarded = new ForwardedRequests(limits.callsMax, deps);
     // A response to this node's previous process may still be in flight, and must not match a call of this process.
     this.#serial = deps.random.nextU32() * SERIALS_PER_PROCESS;
+  }
+
+  /** The state that the invariant checks read. */
+  get internals(): RouterInternals {
+    return {
+      id: this.#deps.id,
+      calls: this.#calls,
+      waiting: this.#waiting,
+      unchecked: this.#unchecked,
+      leaders: this.#leaders,
+      scanDueMs: this.#scanDueMs,
+    };
   }
 
   /** The number of calls in flight. */

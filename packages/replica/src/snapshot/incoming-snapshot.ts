@@ -8,7 +8,7 @@ import type { CheckpointMeta, GroupStore, SnapshotInstaller, StoreFailure } from
 import type { SnapshotMessage } from "../wire/snapshot-message.ts";
 
 /** The maximum number of outstanding chunk requests. */
-const WINDOW_CHUNKS = 4;
+export const WINDOW_CHUNKS = 4;
 /** A chunk that has not arrived within this time is requested again. */
 const CHUNK_TIMEOUT_MS = 2_000;
 /** After a transfer fails for lack of disk space, offers are ignored for this long. */
@@ -32,7 +32,8 @@ export interface IncomingSnapshotDeps {
   failed(failure: StoreFailure): void;
 }
 
-interface Transfer {
+/** A snapshot that is being received or installed. */
+export interface Transfer {
   readonly from: NodeId;
   readonly manifest: Uint8Array;
   readonly installer: SnapshotInstaller;
@@ -56,6 +57,11 @@ export class IncomingSnapshot {
 
   constructor(deps: IncomingSnapshotDeps) {
     this.#deps = deps;
+  }
+
+  /** The transfer in progress, for the invariant checks. */
+  get transfer(): Readonly<Transfer> | undefined {
+    return this.#transfer;
   }
 
   /** True from an offer until the state is replaced or the transfer is abandoned. */

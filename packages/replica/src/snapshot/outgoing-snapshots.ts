@@ -51,6 +51,11 @@ export class OutgoingSnapshots {
     this.#deps = deps;
   }
 
+  /** The transfers in progress, for the invariant checks. */
+  get transfers(): ReadonlyMap<NodeId, Readonly<Transfer>> {
+    return this.#transfers;
+  }
+
   get isSending(): boolean {
     return this.#transfers.size > 0;
   }

@@ -15,6 +15,7 @@ import type { AccessKey } from "@kqueuey/contract";
 import type { ServedNode, ServerConfig } from "@kqueuey/server/testing";
 import {
   type Checker,
+  EngineInvariants,
   groupConfigOf,
   type Nemesis,
   type Observer,
@@ -50,7 +51,7 @@ export interface StackOptions {
   readonly hasInstantCalls?: boolean;
   /** A fixed latency for the connections of clients. By default each frame takes 1 or 2 ms. */
   readonly clientLatencyMs?: number;
-  /** Whether to run without the Raft checkers, whose calls into the replicas would distort a count of calls. */
+  /** Whether to run without the checkers, whose calls into the replicas would distort a count of calls. */
   readonly skipsCheckers?: boolean;
   /** How long calls wait at a leader with a low capacity. The default is a few milliseconds. */
   readonly waits?: WaitLimits;
@@ -301,9 +302,14 @@ export class StackCluster {
   }
 
   #observersOf(group: GroupId): Observer[] {
-    const checkers = this.#options.skipsCheckers === true ? [] : raftCheckers();
+    const checkers = this.#options.skipsCheckers === true ? [] : this.#checkersOf(group);
     this.#checkers.push(...checkers);
     return [...checkers, ...(this.#options.observersOf?.(group) ?? [])];
+  }
+
+  #checkersOf(group: GroupId): Checker[] {
+    if (group !== 0) return raftCheckers();
+    return [...raftCheckers(), new EngineInvariants((id) => this.sim.process(id)?.engine)];
   }
 
   #createServer(id: NodeId): NodeServer {
