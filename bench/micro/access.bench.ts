@@ -14,6 +14,7 @@ import { nodeHost } from "../../packages/server/dist/host/node-host.js";
 import { Conditions } from "../../packages/server/dist/observe/conditions.js";
 import { createLogger } from "../../packages/server/dist/observe/log.js";
 import { MemoryCluster } from "../../packages/server/dist/testing/memory-cluster.js";
+import { accessDefaults } from "../../packages/server/test/default-deps.ts";
 import { median } from "../src/results.ts";
 
 const CALLS = 200_000;
@@ -29,7 +30,7 @@ async function measure(count: number): Promise<number> {
   const deps = { engine, settings, conditions: new Conditions(logger, () => 0), logger };
   const { access, keys } = new NodeAccess(
     { ...config, auth: "all" },
-    { host: nodeHost, loadAuthenticator, ...deps },
+    { ...accessDefaults(), host: nodeHost, loadAuthenticator, ...deps },
   );
   const signal = new CallAborter();
   const callers = Array.from({ length: count }, (_, at) => {

@@ -93,6 +93,7 @@ async function timeScrape(queuesMax: number) {
   const beganMs = cpuMs();
   const bytes = await renderNodeMetrics(
     {
+      edges: undefined,
       engine: cluster.node.engine,
       calls,
       version: "bench",

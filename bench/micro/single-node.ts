@@ -15,7 +15,10 @@ import { NodeDisk } from "../../packages/server/src/host/disk.ts";
 import { nodeHost } from "../../packages/server/src/host/node-host.ts";
 import { nodeRandom, randomBytes } from "../../packages/server/src/host/random.ts";
 import { Driver } from "../../packages/server/src/lifecycle/driver.ts";
+import { brokerPorts } from "../../packages/server/src/lifecycle/engine-ports.ts";
+import { serverConfig } from "../../packages/server/src/testing/hosted-node.ts";
 import { sha256, testEngineConfig } from "../../packages/server/src/testing/memory-node.ts";
+import { brokerDefaults } from "../../packages/server/test/default-deps.ts";
 
 /** A running single-node engine and the broker that calls it. */
 export class SingleNode {
@@ -29,6 +32,7 @@ export class SingleNode {
     const fail = (error: unknown): void => {
       this.#fatalError = error;
     };
+    const ignore = (): void => undefined;
     this.#driver = new Driver(nodeClock, fail);
     const raft = { electionTimeoutMinMs: 50, electionTimeoutMaxMs: 100, heartbeatMs: 10 };
     this.#engine = new NodeEngine(
@@ -38,14 +42,25 @@ export class SingleNode {
         crc32: nodeCrc32,
         digest: sha256,
         random: nodeRandom,
-        calendar: { next: () => undefined },
+        ...brokerPorts(nodeHost, serverConfig()),
+        fragmentBytesMin: undefined,
         randomBytes,
         net: { send: () => true },
         wake: this.#driver.wake,
       },
-      { fatal: fail, openRejected: fail, log: () => undefined, roleChanged: () => undefined },
+      {
+        fatal: fail,
+        openRejected: fail,
+        log: ignore,
+        roleChanged: ignore,
+        members: ignore,
+        served: ignore,
+        checkpointing: ignore,
+        applied: ignore,
+      },
     );
     this.broker = createEngineBroker(this.#engine, {
+      ...brokerDefaults(),
       clusterId: "one",
       crc32: nodeCrc32,
       host: nodeHost,

@@ -9,6 +9,7 @@ import { createAwsApi } from "../../packages/server/src/api/aws-api.ts";
 import { CallAborter } from "../../packages/server/src/broker/call-signal.ts";
 import { nodeDigests } from "../../packages/server/src/host/digests.ts";
 import { tuneV8 } from "../../packages/server/src/host/v8-tuning.ts";
+import { frontEndDefaults } from "../../packages/server/test/default-deps.ts";
 import { SingleNode } from "./single-node.ts";
 
 const CALLERS = 64;
@@ -18,7 +19,12 @@ const samples = Number(process.argv[2] ?? 40);
 
 tuneV8();
 const node = await SingleNode.start();
-const api = createAwsApi({ broker: node.broker, digests: nodeDigests, newRequestId: randomUUID });
+const api = createAwsApi({
+  ...frontEndDefaults(),
+  broker: node.broker,
+  digests: nodeDigests,
+  newRequestId: randomUUID,
+});
 const headers: Readonly<Record<string, string>> = {
   host: "127.0.0.1:7070",
   "content-type": "application/x-amz-json-1.0",

@@ -14,6 +14,7 @@ import { createAwsApi } from "../../packages/server/src/api/aws-api.ts";
 import { CallAborter } from "../../packages/server/src/broker/call-signal.ts";
 import { nodeDigests } from "../../packages/server/src/host/digests.ts";
 import { createListener, type Listener } from "../../packages/server/src/http/listener.ts";
+import { frontEndDefaults, listenerDefaults } from "../../packages/server/test/default-deps.ts";
 import { median } from "../src/results.ts";
 import { SingleNode } from "./single-node.ts";
 
@@ -71,6 +72,7 @@ async function measure(samples: number): Promise<void> {
   const context = { principal: "bench", signal: new CallAborter() };
   await node.broker.createQueue(context, "q", { attributes: {}, extra: {}, tags: {} });
   const handler = createAwsApi({
+    ...frontEndDefaults(),
     broker: node.broker,
     digests: nodeDigests,
     newRequestId: randomUUID,
@@ -86,8 +88,8 @@ async function measure(samples: number): Promise<void> {
   const certificate = { cert: Buffer.from(pair.certificate), key: Buffer.from(pair.key) };
   const at = { host: "127.0.0.1", port: 0 };
   const listeners: Record<string, Listener> = {
-    http: createListener(at, routes),
-    https: createListener({ ...at, certificate }, routes),
+    http: createListener({ ...listenerDefaults(), ...at }, routes),
+    https: createListener({ ...listenerDefaults(), ...at, certificate }, routes),
   };
   const load = fork(fileURLToPath(import.meta.url), ["load"]);
   const micros: Record<string, number[]> = { http: [], https: [] };

@@ -15,6 +15,7 @@ import type { PendingCommand } from "../src/proposals/proposals.ts";
 import type { ReceiveRequest } from "../src/receives/receive-handler.ts";
 import { creationOf, ManualLog } from "../src/testing/manual-log.ts";
 import { testContext } from "../src/testing/test-context.ts";
+import { deliveryBarrierDefaults, diskSpaceDefaults } from "./default-deps.ts";
 
 /** The queue that exists from the start. */
 export const QUEUE: QueueId = queueId(1);
@@ -42,8 +43,8 @@ export class AdmissionBench {
   /** The room of every node, while space is low. Full disks have none unless this is set. */
   room: DiskRoom | undefined;
   readonly space: DiskSpace = new DiskSpace({
+    ...diskSpaceDefaults(),
     room: () => this.room,
-    partitionsOf: () => undefined,
     replicas: () => [this.log],
   });
   readonly disk: DiskGuard = new DiskGuard({
@@ -77,8 +78,9 @@ export class AdmissionBench {
     this.requests = new RequestAdmission(
       { proposedBytesMax: PROPOSED_BYTES_MAX },
       {
+        deletions: { recordLease: () => undefined },
         grants: { mayUndo: () => this.mayUndo },
-        barrier: new DeliveryBarrier({ machine: () => this.log.machine, nowMs: () => 0 }),
+        barrier: new DeliveryBarrier(deliveryBarrierDefaults(() => this.log.machine)),
         publishes: {
           expect: (_topic, _command, pending) => pending,
           expectFollowUps: (_deliver, pending) => pending,

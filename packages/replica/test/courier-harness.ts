@@ -28,10 +28,12 @@ import { encodeCommand, recordBytes, type TestCommand } from "../../queue/test/c
 import { type EngineReply, failure } from "../src/api/engine-request.ts";
 import { Courier } from "../src/courier/courier.ts";
 import { DroppedDuplicates } from "../src/courier/dropped-duplicates.ts";
+import { TopicFollowUps } from "../src/courier/topic-follow-ups.ts";
 import type { PendingCommand } from "../src/proposals/proposals.ts";
 import type { BodyStatus } from "../src/repair/lost-bodies.ts";
 import { encoded, raiseOf } from "../src/testing/manual-log.ts";
 import { testContext } from "../src/testing/test-context.ts";
+import { topicFollowUpsDefaults, topicPortDefaults } from "./default-deps.ts";
 
 /** A delivery that a courier has sent. It can be executed any number of times. */
 export interface Packet {
@@ -150,12 +152,14 @@ export class TestGroup extends Log {
       ...context,
       clusterNow: () => 0,
       duplicates: new DroppedDuplicates(),
+      followUps: new TopicFollowUps(topicFollowUpsDefaults(context.machine)),
       group: this.id,
       holdsMovesTo: () => false,
       admittedBytesMax: () => Number.POSITIVE_INFINITY,
       bodyStatuses: () => statusOf,
       failed: () => undefined,
       node: {
+        ...topicPortDefaults(),
         crc32,
         readResponseBodies: (refs, done) => {
           const read = (ref: BodyRef): Uint8Array =>

@@ -25,6 +25,7 @@ import { ReceiveRegistry } from "../src/receives/receive-registry.ts";
 import { DiscardedMessages } from "../src/repair/discarded-messages.ts";
 import { LostBodies } from "../src/repair/lost-bodies.ts";
 import { creationOf, encoded, entryOf, raiseOf, sendOf } from "../src/testing/manual-log.ts";
+import { deliveryBarrierDefaults } from "./default-deps.ts";
 
 export const QUEUE: QueueId = queueId(1);
 /** The default request id, which makes consecutive receives retries of one request. */
@@ -73,8 +74,9 @@ export class ReceiveHarness {
 
   #createHandler(): ReceiveHandler {
     return new ReceiveHandler(10, {
+      waitingElsewhere: () => 0,
       clusterNow: () => 0,
-      barrier: new DeliveryBarrier({ machine: () => this.machine, nowMs: () => 0 }),
+      barrier: new DeliveryBarrier(deliveryBarrierDefaults(() => this.machine)),
       registry: this.#registry,
       paused: this.paused,
       lost: new LostBodies({

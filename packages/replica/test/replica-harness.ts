@@ -33,6 +33,12 @@ import { BODY_FRAMING } from "../src/startup/body-framing.ts";
 import { loadMachine, type OpenReplicaResult, openReplica } from "../src/startup/open-replica.ts";
 import type { RaftPacket } from "../src/wire/frame.ts";
 import type { SnapshotMessage } from "../src/wire/snapshot-message.ts";
+import {
+  diskSpaceDefaults,
+  memoryMonitorDefaults,
+  openReplicaDefaults,
+  topicPortDefaults,
+} from "./default-deps.ts";
 import { CLUSTER, EVERY_MINUTE, GROUP, storagePortsOf } from "./engine-inputs.ts";
 
 /** The initial wall-clock time, in November 2023. */
@@ -105,6 +111,7 @@ export class ReplicaHarness {
     let opened: OpenReplicaResult | undefined;
     openReplica(
       {
+        ...openReplicaDefaults(),
         store,
         raft: raftConfig(nodeId(1), more.raft),
         random: ports.random,
@@ -263,6 +270,8 @@ export class ReplicaHarness {
     const later = (task: () => void): void => void this.#deferred.push(task);
     const store = this.storage.group(GROUP);
     return {
+      ...topicPortDefaults(),
+      buffers: undefined,
       crc32,
       readResponseBodies: new ResponseBudget().reader(store),
       paused: new PausedQueues(),
@@ -287,8 +296,9 @@ export class ReplicaHarness {
       slowDisk: () => this.log.push("slow disk"),
       isStorageFull: () => this.isStorageFull,
       fullPeers: new Set(),
-      diskSpace: new DiskSpace(),
+      diskSpace: new DiskSpace(diskSpaceDefaults()),
       memoryMonitor: new MemoryMonitor(undefined, {
+        ...memoryMonitorDefaults(),
         measure: () => new Map(),
         otherMembers: () => [],
         report: () => undefined,

@@ -434,6 +434,7 @@ class ServerNode implements RunningServer {
       certificate: this.#encryption.certificate,
       logger: this.#logger,
       callLog: this.#callLog,
+      brokerOptions: { hasSimulatedTime: false },
       edges: this.#edges && { urlOfNode: (id) => this.#urlOfNode(id), ...this.#edges },
       health: {
         // A node that is still creating declared queues counts toward the quorum, so this is not a condition.

@@ -13,6 +13,7 @@ import { nodeHost } from "../src/host/node-host.ts";
 import { Conditions } from "../src/observe/conditions.ts";
 import { createLogger } from "../src/observe/log.ts";
 import type { MemoryNode } from "../src/testing/memory-node.ts";
+import { accessDefaults } from "./default-deps.ts";
 import { context, FIFO, message, numbered } from "./partition-bench.ts";
 import { TopicBench } from "./topic-bench.ts";
 
@@ -143,6 +144,14 @@ function accessOf({ engine, settings }: MemoryNode): NodeAccess {
   const conditions = new Conditions(logger, () => 0);
   return new NodeAccess(
     { ...config, auth: "all" },
-    { host: nodeHost, loadAuthenticator, engine, settings, conditions, logger },
+    {
+      ...accessDefaults(),
+      host: nodeHost,
+      loadAuthenticator,
+      engine,
+      settings,
+      conditions,
+      logger,
+    },
   );
 }

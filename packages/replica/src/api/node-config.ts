@@ -59,11 +59,11 @@ export interface NodeConfig {
   clientUrl(): string;
   /**
    * Returns the names of this node's current conditions (problems such as `disk.full`), for its peers to display. The
-   * names must not contain commas.
+   * names must not contain commas. A host that does not monitor conditions passes undefined, and its node sends none.
    */
-  conditions?(): readonly string[];
+  readonly conditions: (() => readonly string[]) | undefined;
   /** Returns opaque node information for operators. It must be short, because it is sent twice a second. */
-  nodeInfo?(): string;
+  nodeInfo(): string;
 }
 
 /** The limits of a replica. The replicas of a node share the first two (see shared-budgets.ts). */
@@ -107,7 +107,7 @@ export interface NodeEvents {
    */
   openRejected(rejection: OpenRejection): void;
   /** Reports the members and their addresses, ordered by id, at startup and after each change. */
-  members?(members: readonly MemberAddress[]): void;
+  members(members: readonly MemberAddress[]): void;
   /** Writes an event to the log output. */
   log(
     level: "info" | "warn" | "error",
@@ -115,11 +115,11 @@ export interface NodeEvents {
     fields: Readonly<Record<string, string | number>>,
   ): void;
   /** Reports the completion of a request that another node forwarded. */
-  served?(call: ServedCall): void;
+  served(call: ServedCall): void;
   /** Reports a change of a group's role, leader or term. */
   roleChanged(group: GroupId, state: SoftState): void;
   /** Reports that a checkpoint started, or that it ended, successfully or not. */
-  checkpointing?(group: GroupId, running: boolean): void;
+  checkpointing(group: GroupId, running: boolean): void;
   /** Reports an applied entry, for auditing. `machine` is the state after it and must not be modified. */
-  applied?(group: GroupId, entry: Entry, machine: QueueMachine): void;
+  applied(group: GroupId, entry: Entry, machine: QueueMachine): void;
 }

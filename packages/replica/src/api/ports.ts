@@ -55,16 +55,15 @@ export type CopyPermission = (target: CopyTarget, metadata: QueueMachine) => boo
 /** All the I/O that a node engine needs. */
 export interface EnginePorts extends StoragePorts {
   readonly net: Net;
-  /** Larger frames are fragmented and paced on a slow link. A host whose network has no bandwidth limit omits it. */
-  readonly fragmentBytesMin?: number | undefined;
+  /** Larger frames are fragmented and paced on a slow link. It is undefined without a bandwidth limit. */
+  readonly fragmentBytesMin: number | undefined;
   readonly random: Random;
   readonly calendar: Calendar;
-  /** If it is absent, every queue accepts copies. */
-  readonly acceptsCopies?: CopyPermission | undefined;
-  /** Filters the follow-up messages for topics. If it is absent, every subscription matches. */
-  readonly filterMessage?: MessageFilter | undefined;
-  /** Runs those filters. If it is absent, they run without a pause. */
-  readonly runInSlices?: SliceRunner | undefined;
+  readonly acceptsCopies: CopyPermission;
+  /** Filters the follow-up messages for topics. */
+  readonly filterMessage: MessageFilter;
+  /** Runs those filters. */
+  readonly runInSlices: SliceRunner;
   /** Returns cryptographically random bytes, for secrets. */
   randomBytes(count: number): Uint8Array;
   /** Asks the host to call `run` soon, because input is queued. It may be called many times. */

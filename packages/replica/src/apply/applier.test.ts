@@ -62,6 +62,7 @@ describe("Applier", () => {
       },
     };
     const deps = {
+      buffers: undefined,
       applied: ({ index }: Entry) => events.push(`${index}`),
       newer: ({ what }: { what: string }) => events.push(`newer: ${what}`),
       later: () => undefined,

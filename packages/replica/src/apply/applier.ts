@@ -44,7 +44,7 @@ interface ApplierState extends Pick<RecoveredReplica, "machine" | "appliedTerm">
 
 /** The callbacks of {@link Applier}. */
 export interface ApplierDeps {
-  readonly buffers?: BufferPool | undefined;
+  readonly buffers: BufferPool | undefined;
   /** Reports an applied entry. */
   applied(entry: Entry, machine: QueueMachine): void;
   /** Reports an entry in a newer format, on which the process exits. */

@@ -19,6 +19,7 @@ import {
   validateCommand,
 } from "@kqueuey/queue";
 import { expect, test } from "vitest";
+import { memoryMonitorDefaults } from "../../test/default-deps.ts";
 import { completeOf, jobOf, sendJobsOf, setJobsOf } from "../../test/job-commands.ts";
 import { RestrictedQueues } from "../health/restricted-queues.ts";
 import { creationOf, encoded, ManualLog, sendOf } from "../testing/manual-log.ts";
@@ -42,7 +43,12 @@ class Node {
   constructor(bytesMax = BUDGET, heapBytesMax?: number) {
     const measure = () =>
       new Map(this.logs.map(({ machine }, at) => [groupId(at), machine.meter.update()]));
-    const deps = { measure, otherMembers: () => [nodeId(2)], report: () => undefined };
+    const deps = {
+      ...memoryMonitorDefaults(),
+      measure,
+      otherMembers: () => [nodeId(2)],
+      report: () => undefined,
+    };
     this.monitor = new MemoryMonitor(bytesMax, deps, heapBytesMax);
     this.#guards = this.logs.map(
       (log, at) =>

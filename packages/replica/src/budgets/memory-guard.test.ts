@@ -9,6 +9,7 @@ import {
   storedTopicName,
 } from "@kqueuey/queue";
 import { expect, test } from "vitest";
+import { memoryMonitorDefaults } from "../../test/default-deps.ts";
 import { GROUP, QUEUE } from "../../test/engine-inputs.ts";
 import { RestrictedQueues } from "../health/restricted-queues.ts";
 import { creationOf, ManualLog } from "../testing/manual-log.ts";
@@ -27,6 +28,7 @@ const RECORD = {
 
 function guardOverBudget(log: ManualLog): MemoryGuard {
   const monitor = new MemoryMonitor(1_000, {
+    ...memoryMonitorDefaults(),
     measure: () => new Map([[GROUP, log.machine.meter.update()]]),
     otherMembers: () => [],
     report: () => undefined,

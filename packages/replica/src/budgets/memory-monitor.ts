@@ -70,8 +70,8 @@ export interface MemoryMonitorDeps {
   measure(sweepUpdates: number): ReadonlyMap<GroupId, MemoryMeter>;
   otherMembers(group: GroupId): readonly NodeId[];
   /** Returns undefined if the group's membership is not known yet. */
-  voters?(group: GroupId): Voters | undefined;
-  isConnected?(peer: NodeId): boolean;
+  voters(group: GroupId): Voters | undefined;
+  isConnected(peer: NodeId): boolean;
   /** Sends this node's budget and use to its peers. */
   report(usage: NodeUsage): void;
 }
@@ -177,7 +177,7 @@ export class MemoryMonitor {
 
   /** Whether a quorum of the group's voters is running and has clearly more memory than `node`. */
   isSmallIn(group: GroupId, node: NodeUsage = this): boolean {
-    const voters = this.#deps.voters?.(group);
+    const voters = this.#deps.voters(group);
     if (voters === undefined) return false;
     const capacities = voters.others.map((id) => this.#currentReport(id)?.capacity);
     if (voters.count > voters.others.length) capacities.push(this.capacity);
@@ -187,7 +187,7 @@ export class MemoryMonitor {
 
   /** Whether this node could be small if all voters were running. It is true until enough of them have reported. */
   mayBeSmallIn(group: GroupId): boolean {
-    const voters = this.#deps.voters?.(group);
+    const voters = this.#deps.voters(group);
     if (voters === undefined) return true;
     const larger = voters.others
       .map((id) => this.#peers.get(id))
@@ -230,7 +230,7 @@ export class MemoryMonitor {
   #currentReport(peer: NodeId): PeerReport | undefined {
     const report = this.#peers.get(peer);
     const isRecent = report !== undefined && this.#nowMs - report.atMs < REPORT_VALID_MS;
-    return isRecent && this.#deps.isConnected?.(peer) !== false ? report : undefined;
+    return isRecent && this.#deps.isConnected(peer) ? report : undefined;
   }
 
   /** Returns the memory that a node leaves to a group, which is infinite if the node does not limit that group. */

@@ -78,7 +78,7 @@ export interface CourierDeps
   readonly group: GroupId;
   readonly node: CourierNode;
   readonly duplicates: DroppedDuplicates;
-  readonly followUps?: TopicFollowUps | undefined;
+  readonly followUps: TopicFollowUps;
   machine(): Pick<QueueMachine, "transfers" | "transit" | "topics" | "appliedIndex" | "level">;
   /** Returns the cluster time. */
   clusterNow(): number;
@@ -354,7 +354,7 @@ export class Courier implements LeaderTask {
       statusOf,
       goesElsewhere: (message) => this.#addresses.offerOf(group, message) === "omitted",
     });
-    const messages = this.#deps.followUps?.limit(planned) ?? planned;
+    const messages = this.#deps.followUps.limit(planned);
     // The waiting messages may have used up the limits of the delivery.
     const runs = messages.length === 0 ? expected : [];
     const fromQueues = runs.reduce((sum, { count }) => sum + count, messages.length);
@@ -402,7 +402,7 @@ export class Courier implements LeaderTask {
         { group: this.#deps.group, number, crc32: node.crc32 },
         shipment,
         (message) => records[positionOf(message)],
-        followUps?.prepareDelivery(),
+        followUps.prepareDelivery(),
       );
       if (!this.#unansweredSinceMs.has(group)) this.#unansweredSinceMs.set(group, this.#nowMs);
       this.#call(group, { kind: "command", command, agesAtMs }, (reply) =>
@@ -417,8 +417,7 @@ export class Courier implements LeaderTask {
       bodies.refs,
       (result) => {
         const read = { messages: shipment, positionOf, send, isStopped };
-        if (result.ok && followUps) followUps.filter({ records: result.value, ...read });
-        else if (result.ok) send(result.value);
+        if (result.ok) followUps.filter({ records: result.value, ...read });
         node.later(() => {
           if (result.ok) node.released(result.value);
           else this.#onReadFailed(group, result.failure);
@@ -463,7 +462,7 @@ export class Courier implements LeaderTask {
     const results = reported.slice();
     this.#unansweredSinceMs.delete(group);
     if (results.some(isRefusal)) this.#recordRefusals(group, number, results);
-    this.#deps.followUps?.recordResults(group, results);
+    this.#deps.followUps.recordResults(group, results);
     const copies = this.#subscriptions.recordResults(group, results);
     this.arrivals.record(group, results);
     // Callers wait for copies and follow-up messages, so the next `ship` follows the settlement without a commit.

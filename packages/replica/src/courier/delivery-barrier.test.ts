@@ -1,6 +1,7 @@
 /** Tests when the delivery barrier ends a wait. */
 import { expect, test } from "vitest";
 import { CourierHarness } from "../../test/courier-harness.ts";
+import { deliveryBarrierDefaults } from "../../test/default-deps.ts";
 import type { EngineReply } from "../api/engine-request.ts";
 import { type AwaitedMessages, DeliveryBarrier, WAITING_BYTES_MAX } from "./delivery-barrier.ts";
 import { STALLED_AFTER_MS, WAIT_MS_MAX, type WaitEnd } from "./reply-waits.ts";
@@ -11,7 +12,7 @@ class BarrierBench extends CourierHarness {
   readonly source = this.create(1, { deadLetter: this.target });
   readonly ends: WaitEnd[] = [];
   readonly barrier = new DeliveryBarrier({
-    machine: () => this.group(1).machine,
+    ...deliveryBarrierDefaults(() => this.group(1).machine),
     nowMs: () => this.nowMs,
   });
 

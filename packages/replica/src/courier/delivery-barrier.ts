@@ -38,8 +38,8 @@ export interface AwaitedMessages {
 
 /** The collaborators of {@link DeliveryBarrier}. */
 export interface DeliveryBarrierDeps {
-  readonly followUps?: TopicFollowUps;
-  courier?(): Pick<Courier, "arrivals" | "followUpRuns">;
+  readonly followUps: TopicFollowUps;
+  courier(): Pick<Courier, "arrivals" | "followUpRuns">;
   machine(): Pick<QueueMachine, "appliedIndex" | "transit" | "transfers" | "topics">;
   /** Returns the monotonic time. */
   nowMs(): number;
@@ -87,7 +87,7 @@ export class DeliveryBarrier implements LeaderTask {
     this.#deps = deps;
   }
 
-  get followUps(): TopicFollowUps | undefined {
+  get followUps(): TopicFollowUps {
     return this.#deps.followUps;
   }
 
@@ -95,13 +95,13 @@ export class DeliveryBarrier implements LeaderTask {
   isClear(queue: number): boolean {
     return (
       !this.#deps.machine().transit.hasOutbox(queue) &&
-      this.followUps?.watchesOf(queue) === undefined
+      this.followUps.watchesOf(queue) === undefined
     );
   }
 
   /** Announces a valid `complete` that is about to be proposed. Returns the callbacks to use instead of `pending`. */
   expect(queue: number, complete: Uint8Array, pending: PendingCommand): PendingCommand {
-    return this.#deps.courier?.().followUpRuns.expect(queue, complete, pending) ?? pending;
+    return this.#deps.courier().followUpRuns.expect(queue, complete, pending);
   }
 
   /** Sends a reply once the selected messages of a queue have been delivered. */
@@ -147,8 +147,7 @@ export class DeliveryBarrier implements LeaderTask {
   /** Ends the waits that are over. The leader calls it after applying entries, and at least once per tick. */
   run(): void {
     const seen = this.#seenChanges;
-    this.#seenChanges =
-      (this.followUps?.changes ?? 0) + (this.#deps.courier?.().arrivals.changes ?? 0);
+    this.#seenChanges = this.followUps.changes + this.#deps.courier().arrivals.changes;
     this.#waits.run(this.#seenChanges !== seen);
   }
 
@@ -171,7 +170,7 @@ export class DeliveryBarrier implements LeaderTask {
   #endOf(wait: Wait, nowMs: number): WaitEnd | undefined {
     const { queue, tails, untilMs } = wait;
     const { transit } = this.#deps.machine();
-    const arrivals = wait.endsOnArrival ? this.#deps.courier?.().arrivals : undefined;
+    const arrivals = wait.endsOnArrival ? this.#deps.courier().arrivals : undefined;
     let end: WaitEnd | undefined = "delivered";
     // Every lane is looked at, so that the lanes of one wait stall together and not one after another.
     for (const { lane, number } of tails) {
@@ -181,7 +180,7 @@ export class DeliveryBarrier implements LeaderTask {
       else end &&= "undelivered";
     }
     if (end === undefined) return undefined;
-    wait.watches ??= [...(this.followUps?.watchesOf(queue) ?? [])];
+    wait.watches ??= [...(this.followUps.watchesOf(queue) ?? [])];
     for (const { isOpen, sinceMs } of wait.watches)
       if (isOpen && nowMs < Math.min(untilMs, sinceMs + WAIT_MS_MAX)) return undefined;
     return end;

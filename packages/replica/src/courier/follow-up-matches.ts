@@ -9,8 +9,8 @@ import type { MessageFilter, SliceRunner } from "../api/ports.ts";
 
 /** The parts of the node that run filters. */
 export interface FilterPorts {
-  readonly filterMessage?: MessageFilter | undefined;
-  readonly runInSlices?: SliceRunner | undefined;
+  readonly filterMessage: MessageFilter;
+  readonly runInSlices: SliceRunner;
   later(task: () => void): void;
 }
 
@@ -42,7 +42,7 @@ export function matchAndSend(
     if (!read.isStopped()) read.send(records);
   };
   const steps = matchEach(node, matched, { ...read, records });
-  (node.runInSlices ?? runAtOnce)(steps, (hasYielded) => (hasYielded ? node.later(send) : send()));
+  node.runInSlices(steps, (hasYielded) => (hasYielded ? node.later(send) : send()));
 }
 
 /** Takes one step for each filter. */
@@ -53,16 +53,11 @@ function* matchEach(
 ): Generator<void> {
   for (const { message, topic, matches } of matched) {
     const record = readBodyRecord(read.records[read.positionOf(message)] ?? LOST_BODY);
-    const isMatch = record && filterMessage?.(record);
+    const isMatch = record && filterMessage(record);
     for (const subscription of topic.subscriptions) {
       if (read.isStopped()) return;
       if (isMatch?.(subscription) ?? true) matches.push(subscription);
       if (subscription.filter !== "") yield;
     }
   }
-}
-
-function runAtOnce(steps: Iterator<void>, done: (hasYielded: boolean) => void): void {
-  for (let isDone = false; !isDone; ) isDone = steps.next().done === true;
-  done(false);
 }

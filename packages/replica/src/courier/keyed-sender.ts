@@ -33,7 +33,7 @@ interface KeyedSenderDeps extends CourierSteps {
     metadata(): { readonly level: number } | undefined;
   };
   readonly duplicates: DroppedDuplicates;
-  readonly followUps: TopicFollowUps | undefined;
+  readonly followUps: TopicFollowUps;
   partitionsOf(queue: number): readonly Partition[] | undefined;
   /** Delays the next attempt to reach a queue. */
   pause(queue: number): void;
@@ -76,7 +76,7 @@ export class KeyedSender {
   /** Sends messages of a lane. */
   start(lane: Lane, route: Route, planned: readonly OutboxMessage[]): void {
     const { node, followUps } = this.#deps;
-    const messages = followUps?.limit(planned) ?? planned;
+    const messages = followUps.limit(planned);
     this.#busy.add(lane);
     const read = {
       messages,
@@ -89,8 +89,7 @@ export class KeyedSender {
       (result) => {
         // Encode at once, because the records share memory with the log.
         const records = result.ok ? result.value : [];
-        if (followUps === undefined) read.send(records);
-        else followUps.filter({ records, ...read });
+        followUps.filter({ records, ...read });
         node.later(() => {
           if (result.ok) node.released(result.value);
           else this.#deps.failed(result.failure);
@@ -123,7 +122,7 @@ export class KeyedSender {
         this.#remove(lane, delivered);
       };
       if (record === LOST_BODY) onSent(undefined);
-      else if (this.#deps.followUps?.isForTopic(message))
+      else if (this.#deps.followUps.isForTopic(message))
         this.#publish(route.group, message, record, onSent);
       else
         this.#send(
@@ -135,7 +134,7 @@ export class KeyedSender {
 
   /** A publish cannot be cancelled, so its key is never reused. */
   #publish(group: GroupId, message: OutboxMessage, record: Uint8Array, done: OnSent): void {
-    const command = this.#deps.followUps?.encodeKeyed(message, record);
+    const command = this.#deps.followUps.encodeKeyed(message, record);
     if (command === undefined) done(undefined);
     else this.#send({ group, target: message.target, command }, done, false);
   }

@@ -36,7 +36,7 @@ type LaneTarget = AcceptingQueue | Undeliverable | { readonly kind: "pending" };
 export interface LaneTargetsDeps {
   /** Returns the node's copy of group 0, which may be stale. */
   metadata(): QueueMachine | undefined;
-  readonly acceptsCopies?: CopyPermission | undefined;
+  readonly acceptsCopies: CopyPermission;
 }
 
 const PENDING: LaneTarget = { kind: "pending" };
@@ -79,7 +79,7 @@ export class LaneTargets {
     if (entry.state === "reserved" || target === undefined) return PENDING;
     if (target.isFifo && topic.definition.attributes.fifo === undefined) return missing;
     const request = { topic: topic.name, queue, queueId, isTrusted };
-    if (this.#deps.acceptsCopies?.(request, metadata) === false)
+    if (!this.#deps.acceptsCopies(request, metadata))
       return { kind: "undeliverable", reason: "forbidden", deadLetters };
     return {
       kind: "queue",

@@ -40,7 +40,7 @@ export function planShipment(
     readonly bytesMax: number;
     readonly statusOf: StatusOf;
     /** Returns true if a message must go to a partition in another group. All messages of a FIFO group agree. */
-    goesElsewhere?(message: OutboxMessage): boolean;
+    goesElsewhere(message: OutboxMessage): boolean;
   },
 ): ShipmentPlan {
   const messages: OutboxMessage[] = [];
@@ -54,7 +54,7 @@ export function planShipment(
     const end = messages.length + share;
     let passedOver = 0;
     for (const message of selectForRoute("shipment", transfers.messages(lane), options.statusOf)) {
-      if (options.goesElsewhere?.(message) === true) {
+      if (options.goesElsewhere(message)) {
         passedOver += 1;
         if (passedOver === PASSED_OVER_MAX) break;
         continue;

@@ -18,17 +18,11 @@ export interface DiskSpaceDeps {
   /** Returns this node's room, or undefined while it has ample space. */
   room(): DiskRoom | undefined;
   /** Returns undefined until the data directory is open. */
-  storage?(): Pick<NodeStorage, "snapshotRoomBytes" | "isErasureUrgent"> | undefined;
+  storage(): Pick<NodeStorage, "snapshotRoomBytes" | "isErasureUrgent"> | undefined;
   /** Returns the ids of a queue's partitions, if it has any. */
   partitionsOf(queue: number): readonly { readonly queueId: number }[] | undefined;
   replicas(): Iterable<{ readonly machine: { readonly disk: { bytesOf(id: number): number } } }>;
 }
-
-const NO_STORAGE: DiskSpaceDeps = {
-  room: () => undefined,
-  partitionsOf: () => undefined,
-  replicas: () => [],
-};
 
 /** The disk space of the cluster, as one node sees it. */
 export class DiskSpace {
@@ -42,7 +36,7 @@ export class DiskSpace {
   readonly #expiries = new Map<NodeId, number | undefined>();
   #reportedRoom: DiskRoom | undefined;
 
-  constructor(deps: DiskSpaceDeps = NO_STORAGE) {
+  constructor(deps: DiskSpaceDeps) {
     this.#deps = deps;
   }
 
@@ -84,12 +78,12 @@ export class DiskSpace {
 
   /** The size of the message bodies that a snapshot may have if it is to fit on this node's disk. */
   get snapshotRoomBytes(): number {
-    return this.#deps.storage?.()?.snapshotRoomBytes ?? 0;
+    return this.#deps.storage()?.snapshotRoomBytes ?? 0;
   }
 
   /** True while this node's erasure no longer waits for lagging peers. */
   get isErasureUrgent(): boolean {
-    return this.#deps.storage?.()?.isErasureUrgent === true;
+    return this.#deps.storage()?.isErasureUrgent === true;
   }
 
   roomOf(peer: NodeId): DiskRoom | undefined {

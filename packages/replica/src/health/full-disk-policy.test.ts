@@ -2,6 +2,7 @@
 import { logIndex, monotonic, type NodeId, nodeId, term } from "@kqueuey/base";
 import type { AppendRequest, PeerStatus } from "@kqueuey/raft";
 import { describe, expect, test } from "vitest";
+import { diskSpaceDefaults } from "../../test/default-deps.ts";
 import { DiskSpace } from "./disk-space.ts";
 import { FullDiskPolicy } from "./full-disk-policy.ts";
 
@@ -41,7 +42,12 @@ class Bench {
         },
         store: { logHeadroomBytes: () => this.freeBytes },
       },
-      { isStorageFull: () => this.full.has(id), fullPeers: this.full, diskSpace: new DiskSpace() },
+      {
+        isStorageFull: () => this.full.has(id),
+        fullPeers: this.full,
+        diskSpace: new DiskSpace(diskSpaceDefaults()),
+      },
+      { admittedBytes: 0 },
     );
   }
 }

@@ -56,7 +56,7 @@ export class FullDiskPolicy {
   #missedIndex = 0;
   #dropped: { readonly bytes: number; readonly untilMs: number } | undefined;
 
-  constructor(deps: FullDiskPolicyDeps, space: DiskSpaceView, shared = { admittedBytes: 0 }) {
+  constructor(deps: FullDiskPolicyDeps, space: DiskSpaceView, shared: { admittedBytes: number }) {
     this.#shared = shared;
     this.#deps = deps;
     this.#space = space;

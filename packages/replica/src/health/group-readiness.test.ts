@@ -2,6 +2,7 @@
 import { groupId, incarnation, logIndex, nodeId, term } from "@kqueuey/base";
 import { bootstrapMembership } from "@kqueuey/raft";
 import { describe, expect, test } from "vitest";
+import { groupReadinessDefaults } from "../../test/default-deps.ts";
 import type { GroupPlacement } from "../layout/layout.ts";
 import { GroupReadiness } from "./group-readiness.ts";
 
@@ -26,6 +27,7 @@ function nodeWithoutDataReplicas(otherVoters = [2, 3, 4]) {
     raft: { recordedMatches: () => [], status: () => ({ membership, ...own, ...state }) },
   };
   const readiness = new GroupReadiness({
+    ...groupReadinessDefaults(),
     id: SELF,
     replica: (group) => (group === 0 ? metadata : undefined),
     layout: () => ({ version: 1, replicas: 3, isStopped: false, nextGroup: 2, groups }),

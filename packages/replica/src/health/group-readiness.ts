@@ -29,9 +29,9 @@ export interface GroupReadinessDeps {
   readonly id: NodeId;
   replica(group: GroupId): GroupReadinessReplica | undefined;
   /** Returns true if a bug has stopped so many replicas of the group that it cannot elect a leader. */
-  isGroupStopped?(group: GroupId): boolean;
+  isGroupStopped(group: GroupId): boolean;
   /** Returns true if a bug has stopped this node's replica of the group. */
-  isReplicaStopped?(group: GroupId): boolean;
+  isReplicaStopped(group: GroupId): boolean;
   layout(): Layout | undefined;
   /** Returns the committed membership that the group's leader reports, if there is one. */
   readonly membershipOf: (group: GroupId) => Membership | undefined;
@@ -111,8 +111,8 @@ export class GroupReadiness {
     const isListed = placement.nodes.includes(id);
     if (!isListed && !placement.leaving.includes(id)) return undefined;
     // Waiting for a stopped group would take all its nodes, and thus their other groups, out of the load balancer.
-    if (this.#deps.isGroupStopped?.(placement.id) === true) return undefined;
-    if (this.#deps.isReplicaStopped?.(placement.id) === true)
+    if (this.#deps.isGroupStopped(placement.id)) return undefined;
+    if (this.#deps.isReplicaStopped(placement.id))
       return "the replica has stopped after an internal error: run kqueuey doctor";
     const replica = this.#deps.replica(placement.id);
     if (replica === undefined) return isListed ? "opening the replica" : LEAVING_WITHOUT_DATA;

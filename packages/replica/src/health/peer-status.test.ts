@@ -2,13 +2,15 @@
 import { incarnation, logIndex, monotonic, nodeId, term } from "@kqueuey/base";
 import type { MemberRole, RoleKind } from "@kqueuey/raft";
 import { expect, test } from "vitest";
+import { diskSpaceDefaults } from "../../test/default-deps.ts";
+import { DiskSpace } from "./disk-space.ts";
 import { PeerStatusTracker, roleOf } from "./peer-status.ts";
 
 const [one, two, three] = [nodeId(1), nodeId(2), nodeId(3)];
 const STATUS = { role: "follower", term: term(3), applied: logIndex(9), clientUrl: "url" } as const;
 
 test("a peer's reported status is valid for two seconds", () => {
-  const peers = new PeerStatusTracker();
+  const peers = new PeerStatusTracker(new DiskSpace(diskSpaceDefaults()));
   const nothing = { term: 0, applied: 0, clientUrl: "", conditions: undefined, nodeInfo: "" };
   expect(peers.report(two, monotonic(0))).toEqual({
     id: two,
@@ -29,7 +31,7 @@ test("a peer's reported status is valid for two seconds", () => {
 });
 
 test("a peer's conditions, information and round-trip time are dropped when its connection closes", () => {
-  const peers = new PeerStatusTracker();
+  const peers = new PeerStatusTracker(new DiskSpace(diskSpaceDefaults()));
   peers.onStatus(two, STATUS, monotonic(0));
   peers.onConditions(two, ["disk.full"]);
   peers.onNodeInfo(two, "a disk");
@@ -41,7 +43,7 @@ test("a peer's conditions, information and round-trip time are dropped when its 
 });
 
 test("heartbeats sent while a peer is starting are excluded from its round-trip time", () => {
-  const peers = new PeerStatusTracker();
+  const peers = new PeerStatusTracker(new DiskSpace(diskSpaceDefaults()));
   const start = { ...STATUS, role: "unknown" } as const;
   for (const from of [0, 10_000]) {
     peers.onStatus(two, start, monotonic(from));
@@ -55,7 +57,7 @@ test("heartbeats sent while a peer is starting are excluded from its round-trip 
 });
 
 test("a leader that lacks entries a peer has applied reports it once per term", () => {
-  const peers = new PeerStatusTracker();
+  const peers = new PeerStatusTracker(new DiskSpace(diskSpaceDefaults()));
   const leader = { role: "leader", term: term(1), lastIndex: logIndex(8) } as const;
   peers.onStatus(two, { ...STATUS, term: term(1), applied: logIndex(8) }, monotonic(0));
   expect(peers.findLostEntries(leader)).toBeUndefined();
@@ -72,7 +74,7 @@ test("a leader that lacks entries a peer has applied reports it once per term", 
 });
 
 test("entries that a peer applied in a later term are not reported as lost", () => {
-  const peers = new PeerStatusTracker();
+  const peers = new PeerStatusTracker(new DiskSpace(diskSpaceDefaults()));
   const leader = { role: "leader", term: term(1), lastIndex: logIndex(8) } as const;
   peers.onStatus(two, { ...STATUS, term: term(2), applied: logIndex(10) }, monotonic(0));
   expect(peers.findLostEntries(leader)).toBeUndefined();

@@ -4,7 +4,7 @@ import type { LogIndex, MonotonicMs, NodeId, Term } from "@kqueuey/base";
 import { logIndex, term } from "@kqueuey/base";
 import type { RaftStatus } from "@kqueuey/raft";
 import type { NodeRole } from "../wire/frame.ts";
-import { DiskSpace } from "./disk-space.ts";
+import type { DiskSpace } from "./disk-space.ts";
 import { LostEntriesDetector } from "./lost-entries.ts";
 import { RoundTripTimes } from "./round-trip-times.ts";
 import { DISK_FULL } from "./transfer-rules.ts";
@@ -50,7 +50,7 @@ export class PeerStatusTracker {
   readonly #open = new Set<NodeId>();
   readonly #lostEntries = new LostEntriesDetector();
 
-  constructor(diskSpace: DiskSpace = new DiskSpace()) {
+  constructor(diskSpace: DiskSpace) {
     this.diskSpace = diskSpace;
   }
 

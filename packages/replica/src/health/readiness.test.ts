@@ -53,7 +53,7 @@ function why(
     nodeInfo: "",
     ...others[of],
   });
-  const deps = { boot: 7, isAlone, report };
+  const deps = { boot: 7, isAlone, report, hasGroups: false };
   const machine = { secret: hasSecret ? new Uint8Array(1) : undefined };
   return whyUnready({ raft, role, machine }, deps);
 }

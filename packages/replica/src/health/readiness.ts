@@ -42,7 +42,7 @@ export interface ReadinessDeps {
   /** True if the cluster has no other node. */
   readonly isAlone: boolean;
   /** True if the cluster has data groups, in which case only some of its nodes vote in group 0. */
-  readonly hasGroups?: boolean;
+  readonly hasGroups: boolean;
   report(id: NodeId): NodeReport;
 }
 
@@ -59,7 +59,7 @@ export function whyUnready(replica: ReadinessReplica, node: ReadinessDeps): stri
     const noLeader = whyNoLeader(status, (id) => node.report(id));
     // The data groups keep serving during an election. If another node leads, this one is cut off from it instead.
     const isLed = status.membership.members.some(({ id }) => node.report(id).role === "leader");
-    if (node.hasGroups !== true || noLeader !== ELECTING || isLed) return noLeader;
+    if (!node.hasGroups || noLeader !== ELECTING || isLed) return noLeader;
   }
   return machine.secret === undefined ? "catching up" : why;
 }

@@ -1,6 +1,7 @@
 /** Tests the status, features and conditions (current problems, such as a full disk) that a node sends to its peers. */
 import { logIndex, type NodeId, nodeId, term } from "@kqueuey/base";
 import { expect, test } from "vitest";
+import { statusReporterDefaults } from "../../test/default-deps.ts";
 import type { NodeConfig } from "../api/node-config.ts";
 import { FEATURES } from "../wire/features.ts";
 import { decodeFrame, type Frame } from "../wire/frame.ts";
@@ -22,8 +23,9 @@ function bench(
     return true;
   };
   const self = new StatusReporter(
-    { id: one, clientUrl: () => "url", ...more },
+    { id: one, clientUrl: () => "url", conditions: undefined, nodeInfo: () => "", ...more },
     {
+      ...statusReporterDefaults(),
       net: { send },
       status: () => undefined,
       isDead: () => false,

@@ -17,15 +17,15 @@ export interface StatusReporterDeps {
   status(): RaftStatus | undefined;
   isDead(): boolean;
   isStorageFull(): boolean;
-  readonly diskSpace?: Pick<DiskSpace, "hasUrgentChange" | "hasReport" | "takeReport">;
+  readonly diskSpace: Pick<DiskSpace, "hasUrgentChange" | "hasReport" | "takeReport">;
   /** Returns the addresses of all known members. */
   members(): readonly MemberAddress[];
-  /** Returns the lineage of this node's data. It is "" by default. */
-  lineage?(): string;
+  /** Returns the lineage of this node's data. */
+  lineage(): string;
   /** Returns the identity that the peers compare with theirs, if there is one. */
-  identity?(): string | undefined;
+  identity(): string | undefined;
   /** Called after the status was sent to `peers`, so that the report on the data groups follows it. */
-  sent?(peers: readonly NodeId[]): void;
+  sent(peers: readonly NodeId[]): void;
 }
 
 type ReportConfig = Pick<
@@ -52,7 +52,7 @@ export class StatusReporter {
       id: this.#config.id,
       healthy: !this.#deps.isDead(),
       conditions: this.#conditions(),
-      nodeInfo: this.#config.nodeInfo?.() ?? "",
+      nodeInfo: this.#config.nodeInfo(),
       ...this.#status(),
     };
   }
@@ -72,14 +72,14 @@ export class StatusReporter {
    * report. Under load, the leader must learn of that change at once.
    */
   get hasUrgentChange(): boolean {
-    return this.#hasFullChanged || this.#deps.diskSpace?.hasUrgentChange === true;
+    return this.#hasFullChanged || this.#deps.diskSpace.hasUrgentChange;
   }
 
   /** Returns true if disk space or memory is short, or the load or the host's reports are new since the last call. */
   takeNews(load: string): boolean {
     const before = this.#hostReports;
-    this.#hostReports = `${load} ${this.#conditions()} ${this.#config.nodeInfo?.()}`;
-    const isShort = this.hasUrgentChange || this.#deps.diskSpace?.hasReport === true;
+    this.#hostReports = `${load} ${this.#conditions()} ${this.#config.nodeInfo()}`;
+    const isShort = this.hasUrgentChange || this.#deps.diskSpace.hasReport;
     return isShort || this.#hostReports !== before;
   }
 
@@ -99,7 +99,7 @@ export class StatusReporter {
   sendStatusTo(peers: readonly NodeId[]): void {
     const frame = controlFrame({ kind: "status", ...this.#status() });
     for (const peer of peers) this.#deps.net.send(peer, "main", frame);
-    this.#deps.sent?.(peers);
+    this.#deps.sent(peers);
   }
 
   /** Sends the features, the status and the conditions to `peers`. */
@@ -108,11 +108,11 @@ export class StatusReporter {
     const { net } = this.#deps;
     const { role, term: at, applied, clientUrl, conditions: names, nodeInfo } = this.build();
     const frame = controlFrame({ kind: "status", role, term: at, applied, clientUrl });
-    const lineage = this.#deps.lineage?.() ?? "";
-    const space = this.#deps.diskSpace?.takeReport();
+    const lineage = this.#deps.lineage();
+    const space = this.#deps.diskSpace.takeReport();
     const features = controlFrame({
       kind: "features",
-      names: withIdentity(advertisedFeatures(this.#config.pinnedLevel), this.#deps.identity?.()),
+      names: withIdentity(advertisedFeatures(this.#config.pinnedLevel), this.#deps.identity()),
       members: this.#deps.members(),
       nodeInfo,
       ...(lineage === "" ? {} : { lineage }),
@@ -124,6 +124,6 @@ export class StatusReporter {
       if (names === undefined) continue;
       net.send(peer, "main", controlFrame({ kind: "conditions", names }));
     }
-    this.#deps.sent?.(peers);
+    this.#deps.sent(peers);
   }
 }

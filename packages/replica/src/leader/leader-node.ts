@@ -33,13 +33,13 @@ export interface LeaderNode {
   call(group: GroupId, request: EngineRequest, done: (reply: EngineReply) => void): void;
   /** Returns this node's copy of group 0, which may be stale. */
   metadata(): QueueMachine | undefined;
-  readonly acceptsCopies?: CopyPermission | undefined;
-  readonly filterMessage?: MessageFilter | undefined;
-  readonly runInSlices?: SliceRunner | undefined;
+  readonly acceptsCopies: CopyPermission;
+  readonly filterMessage: MessageFilter;
+  readonly runInSlices: SliceRunner;
   /** Returns true if the peer supports the named feature of `wire/features.ts`. */
   understands(peer: NodeId, feature: string): boolean;
   readonly crc32: Crc32;
-  readonly buffers?: BufferPool | undefined;
+  readonly buffers: BufferPool | undefined;
   /** Returns cryptographically random bytes. */
   randomBytes(count: number): Uint8Array;
 }

@@ -37,7 +37,7 @@ export interface QueryHandlerDeps {
   readonly raft: Pick<Raft, "readIndex">;
   readonly results: Pick<ResultWaits, "submit" | "submitBatch">;
   readonly barrier: DeliveryBarrier;
-  readonly deletions?: Pick<DeletionBarrier, "recordLease">;
+  readonly deletions: Pick<DeletionBarrier, "recordLease">;
   readonly samples: InspectorDeps["samples"];
   readonly reads: Pick<PendingReads, "add" | "remove">;
   readonly later: InspectorDeps["later"];
@@ -133,7 +133,7 @@ export class QueryHandler {
         return;
       case "inspect":
         if (request.query.kind === "appliedIndex")
-          this.#deps.deletions?.recordLease(ticket.origin, nowMs);
+          this.#deps.deletions.recordLease(ticket.origin, nowMs);
         this.#submitRead(ticket, () => this.#inspect(ticket, request.query));
         return;
     }

@@ -26,7 +26,7 @@ export function createAddressBook(
     // Index 0 denotes the initial members, so members that this node learns of before its log lists them are stored
     // with index 1.
     persist: (members, index) => deps.storage()?.updateMembers(members, Math.max(1, index)),
-    changed: () => events.members?.(book.members),
+    changed: () => events.members(book.members),
   });
   return book;
 }

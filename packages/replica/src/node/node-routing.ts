@@ -78,7 +78,7 @@ export function createNodeRouting(
         responseBudget.release(records);
       },
       understands: (peer, feature) => peers.features.understands(peer, feature),
-      served: (call) => events.served?.(call),
+      served: (call) => events.served(call),
     },
   );
   const dispatcher = new FrameDispatcher({

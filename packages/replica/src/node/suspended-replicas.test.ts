@@ -4,6 +4,7 @@ import { groupId } from "@kqueuey/base";
 import { QueueMachine } from "@kqueuey/queue";
 import { MemoryDisk } from "@kqueuey/storage/testing";
 import { expect, test, vi } from "vitest";
+import { memoryMonitorDefaults } from "../../test/default-deps.ts";
 import { MemoryMonitor } from "../budgets/memory-monitor.ts";
 import { DedupStore } from "../dedup/dedup-store.ts";
 import { SuspendedReplicas } from "./suspended-replicas.ts";
@@ -13,7 +14,12 @@ const GROUP = groupId(0);
 
 function startNode(budgetBytes: number) {
   const ignore = (): undefined => undefined;
-  const deps = { measure: () => new Map(), otherMembers: () => [], report: ignore };
+  const deps = {
+    ...memoryMonitorDefaults(),
+    measure: () => new Map(),
+    otherMembers: () => [],
+    report: ignore,
+  };
   const monitor = new MemoryMonitor(budgetBytes, deps);
   const log = vi.fn();
   const replicas = new SuspendedReplicas({

@@ -17,6 +17,7 @@ function lookUp(now: Status, later: Status | undefined, mayWait = true): string 
   const id = new Uint8Array(16);
   const view = must(harness.group(1).machine.jobs.result(queue, id), "a result");
   const deps: PartitionDeps = {
+    isCutOffFrom: () => false,
     id: nodeId(1),
     call: (group, request, done) => {
       const status = request.kind === "result" && request.waitMs > 0 ? later : now;

@@ -14,7 +14,7 @@ export interface PartitionDeps {
   /** Returns a group's leader, or 0 if it is unknown. */
   leaderOf(group: GroupId): NodeId | 0;
   /** Returns true if calls to the group should leave this node. See isolation.ts. */
-  isCutOffFrom?(group: GroupId): boolean;
+  isCutOffFrom(group: GroupId): boolean;
   /** Looks a queue up in this node's copy of group 0, which may be stale. */
   localEntry(queueId: QueueId): CatalogueEntry | undefined;
   /** Asks for another engine run. */

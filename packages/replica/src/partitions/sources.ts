@@ -89,10 +89,7 @@ export class Sources {
   /** True if this node is isolated from the leaders of all partitions. */
   get areAllCutOff(): boolean {
     const { all } = this;
-    return (
-      all.length > 0 &&
-      all.every(({ partition }) => this.#deps.isCutOffFrom?.(partition.group) === true)
-    );
+    return all.length > 0 && all.every(({ partition }) => this.#deps.isCutOffFrom(partition.group));
   }
 
   /** The number of nodes that lead the partitions. */

@@ -19,6 +19,7 @@ import {
   sequence,
 } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test } from "vitest";
+import { deliveryBarrierDefaults } from "../../test/default-deps.ts";
 import type { EngineReply } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
 import { DeliveryBarrier } from "../courier/delivery-barrier.ts";
@@ -49,8 +50,9 @@ class Counted {
 
   constructor() {
     this.#receives = new ReceiveHandler(POLLS, {
+      waitingElsewhere: () => 0,
       clusterNow: () => 0,
-      barrier: new DeliveryBarrier({ machine: () => this.#machine, nowMs: () => 0 }),
+      barrier: new DeliveryBarrier(deliveryBarrierDefaults(() => this.#machine)),
       registry: new ReceiveRegistry(),
       paused: new PausedQueues(),
       released: () => undefined,

@@ -106,7 +106,7 @@ test.each([1, 2])(
       reserved: 0,
     };
     const model = new Model();
-    const both: Both = { waiters: new Waiters(LIMIT), model, gone: [outsider], serial: 0 };
+    const both: Both = { waiters: new Waiters(LIMIT, () => 0), model, gone: [outsider], serial: 0 };
     const { waiters } = both;
     for (let at = 0; at < 2_000; at++) {
       step(random, { nowMs: at, grows: at % 1_000 < 500 }, both);

@@ -16,7 +16,7 @@ function waiter(maxMessages: number, deadlineMs = 1_000, of: QueueId = queue): W
 
 describe("Waiters", () => {
   test("waiters are dispatched only while unreserved messages are available", () => {
-    const waiters = new Waiters(10);
+    const waiters = new Waiters(10, () => 0);
     const [a, b, c] = [waiter(3), waiter(3), waiter(3)];
     for (const each of [a, b, c]) waiters.wait(each);
     expect(waiters.dispatch(queue, 4)).toBe(a);
@@ -29,7 +29,7 @@ describe("Waiters", () => {
   });
 
   test("a queue is awaited while it has waiters, and its incoming count resets when the send finishes", () => {
-    const waiters = new Waiters(10);
+    const waiters = new Waiters(10, () => 0);
     const [a, b] = [waiter(1), waiter(1)];
     expect(waiters.isAwaited(queue)).toBe(false);
     waiters.wait(a);
@@ -46,7 +46,7 @@ describe("Waiters", () => {
   });
 
   test("a waiter that was proposed but got no messages returns to the front of its wait queue", () => {
-    const waiters = new Waiters(10);
+    const waiters = new Waiters(10, () => 0);
     const [a, b] = [waiter(1), waiter(1)];
     waiters.wait(a);
     waiters.wait(b);
@@ -57,7 +57,7 @@ describe("Waiters", () => {
   });
 
   test("each waiter expires exactly once, in deadline order", () => {
-    const waiters = new Waiters(10);
+    const waiters = new Waiters(10, () => 0);
     const [late, early] = [waiter(1, 200), waiter(1, 100)];
     waiters.wait(late);
     waiters.wait(early);
@@ -72,7 +72,7 @@ describe("Waiters", () => {
   });
 
   test("cancelled waiters are never dispatched", () => {
-    const waiters = new Waiters(1_000_000);
+    const waiters = new Waiters(1_000_000, () => 0);
     const stays = waiter(1);
     waiters.wait(stays);
     for (let i = 0; i < 10_000; i++) {
@@ -87,7 +87,7 @@ describe("Waiters", () => {
   });
 
   test("takeAll removes the waiting receives but not the proposed ones", () => {
-    const waiters = new Waiters(10);
+    const waiters = new Waiters(10, () => 0);
     const [a, b] = [waiter(1), waiter(1)];
     waiters.wait(a);
     waiters.wait(b);
@@ -98,7 +98,7 @@ describe("Waiters", () => {
 });
 
 test("300,000 waiters on one queue can be dispatched, put back and cancelled", () => {
-  const waiters = new Waiters(1_000_000);
+  const waiters = new Waiters(1_000_000, () => 0);
   const all = Array.from({ length: 300_000 }, () => waiter(1));
   for (const each of all) waiters.wait(each);
   for (const _ of all) waiters.dispatch(queue, all.length);
@@ -112,7 +112,7 @@ test("300,000 waiters on one queue can be dispatched, put back and cancelled", (
 });
 
 test("cancelled and served waiters are freed", async () => {
-  const waiters = new Waiters(10);
+  const waiters = new Waiters(10, () => 0);
   waiters.wait(waiter(1));
   const leave = (of: QueueId, how: (waiter: Waiter) => void): WeakRef<Waiter> => {
     const leaves = waiter(1, 0, of);
@@ -145,7 +145,7 @@ test("cancelled and served waiters are freed", async () => {
 
 test("served waiters are freed while a long poll on an idle queue keeps waiting", () => {
   const growth = heapGrowth(() => {
-    const waiters = new Waiters(10);
+    const waiters = new Waiters(10, () => 0);
     waiters.wait(waiter(1, 1_000, queueId(2)));
     for (let served = 0; served < 5_000; served++) {
       waiters.wait(waiter(1, 2_000));
@@ -175,7 +175,7 @@ test.each<[string, (waiters: Waiters, queue: QueueId) => void]>([
   ],
 ])("queues %s use no memory, regardless of their number", (_, pass) => {
   const growth = heapGrowth(() => {
-    const waiters = new Waiters(10);
+    const waiters = new Waiters(10, () => 0);
     for (let id = 1; id <= 5_000; id++) pass(waiters, queueId(id));
     return waiters;
   });

@@ -70,7 +70,7 @@ export class Waiters {
   /**
    * `limit` is the maximum number of waiting receives across all queues, including those of the node's other groups.
    */
-  constructor(limit: number, waitingElsewhere: () => number = () => 0) {
+  constructor(limit: number, waitingElsewhere: () => number) {
     this.#waitingElsewhere = waitingElsewhere;
     this.#limit = limit;
   }

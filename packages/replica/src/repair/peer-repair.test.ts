@@ -2,6 +2,7 @@
 import { groupId, logIndex, monotonic, type NodeId, nodeId, Prng } from "@kqueuey/base";
 import type { RepairSource } from "@kqueuey/storage";
 import { describe, expect, test } from "vitest";
+import { peerRepairDefaults } from "../../test/default-deps.ts";
 import {
   decodeRepairMessage,
   encodeRepairMessage,
@@ -35,6 +36,7 @@ class Nodes {
     const ids = Array.from({ length: count }, (_, at) => nodeId(at + 1));
     for (const id of ids) {
       const exchange = new PeerRepair({
+        ...peerRepairDefaults(),
         random: new Prng(id),
         peers: () => ids.filter((other) => other !== id),
         isAbandoned: () => false,
@@ -172,6 +174,7 @@ describe("starting a repair", () => {
     const sent: RepairMessage[] = [];
     const responses: (Uint8Array | undefined)[] = [];
     const exchange = new PeerRepair({
+      ...peerRepairDefaults(),
       random: { nextU32: () => drawn },
       peers: () => peers.map(nodeId),
       isAbandoned: () => false,

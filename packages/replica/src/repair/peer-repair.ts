@@ -24,7 +24,7 @@ const SERIALS_PER_PROCESS = 2 ** 20;
 /** The collaborators of {@link PeerRepair}. */
 export interface PeerRepairDeps {
   readonly random: Random;
-  readonly links?: Pick<PeerLinks, "isReceiving">;
+  readonly links: Pick<PeerLinks, "isReceiving">;
   /** Returns the group's other members, or all other nodes while its members are unknown. */
   peers(group: GroupId): readonly NodeId[];
   /** Returns true if the group was abandoned before it held any queue, so that its data is not needed. */
@@ -116,7 +116,7 @@ export class PeerRepair {
 
   /** A peer whose response is crossing a slow link is not silent, however long the response takes. */
   #isResponseArriving({ open }: PendingRepair): boolean {
-    return [...open].some((peer) => this.#deps.links?.isReceiving(peer, isRepairFrame) === true);
+    return [...open].some((peer) => this.#deps.links.isReceiving(peer, isRepairFrame));
   }
 
   /** Explains to an operator which required data is also lost on other nodes, or returns undefined if none is. */

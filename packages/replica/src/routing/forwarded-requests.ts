@@ -29,17 +29,17 @@ const REJECTIONS_MAX = 1_000;
 
 /** The part of a replica that the router uses. */
 export type RoutedReplica = Pick<Replica, "isLeader" | "role" | "submit" | "cancel" | "undo"> & {
-  readonly machine?: ReturnType<MetadataBarrierDeps["machine"]>;
+  readonly machine: ReturnType<MetadataBarrierDeps["machine"]>;
 };
 
 /** The collaborators of {@link ForwardedRequests}. */
 export interface ForwardedRequestsDeps {
-  readonly stager?: Pick<CommandStager, "take">;
+  readonly stager: Pick<CommandStager, "take">;
   replica(group: GroupId): RoutedReplica | undefined;
   send(to: NodeId, frame: readonly Uint8Array[], urgency: Urgency): boolean;
   understands(peer: NodeId, feature: string): boolean;
   /** Reports the completion of a forwarded request that has a call id. */
-  served?(call: ServedCall): void;
+  served(call: ServedCall): void;
   /**
    * Releases the memory that a receive's body records occupy in the response budget, after they were sent or are no
    * longer needed.
@@ -146,7 +146,7 @@ export class ForwardedRequests {
           if (callId !== undefined && request !== undefined) {
             const result = reply.kind === "failed" ? reply.code : reply.kind;
             const durationMs = this.#nowMs - sinceMs;
-            this.#deps.served?.({ callId, from, requestKind: request.kind, durationMs, result });
+            this.#deps.served({ callId, from, requestKind: request.kind, durationMs, result });
           }
           if (isWanted) {
             this.#forwarded.delete(key);
@@ -160,7 +160,7 @@ export class ForwardedRequests {
       };
       const { group } = frame;
       this.#forwarded.set(key, { key, requester, group, ticket });
-      if (this.#deps.stager?.take(group, ticket, request) !== true) replica.submit(ticket, request);
+      if (!this.#deps.stager.take(group, ticket, request)) replica.submit(ticket, request);
     }
   }
 

@@ -2,6 +2,7 @@
 import { groupId, incarnation, logIndex, monotonic, nodeId, term } from "@kqueuey/base";
 import type { RaftMessage } from "@kqueuey/raft";
 import { beforeEach, describe, expect, test } from "vitest";
+import { frameDispatcherDefaults } from "../../test/default-deps.ts";
 import { FEATURES, PeerFeatures } from "../wire/features.ts";
 import type { Frame } from "../wire/frame.ts";
 import { encodeRaftMessage } from "../wire/raft-message.ts";
@@ -129,6 +130,7 @@ describe("FrameDispatcher", () => {
 /** Creates a dispatcher that hosts groups 0 to 8 and records every handler call. */
 function dispatcherOf(record: (...what: unknown[]) => void): FrameDispatcher {
   return new FrameDispatcher({
+    ...frameDispatcherDefaults(),
     memoryMonitor: { onReport: () => undefined },
     health: { recordFrame: () => undefined, onReport: () => undefined },
     router: {

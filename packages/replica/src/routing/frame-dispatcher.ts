@@ -37,11 +37,11 @@ export interface FrameDispatcherDeps {
   readonly health: Pick<ClusterHealth, "recordFrame" | "onReport">;
   readonly memoryMonitor: Pick<MemoryMonitor, "onReport">;
   readonly addressBook: Pick<AddressBook, "recordAddresses">;
-  readonly buffers?: BufferPool | undefined;
+  readonly buffers: BufferPool | undefined;
   repair(): Pick<PeerRepair, "onMessage" | "peerAvailable">;
   replica(group: GroupId): GroupHandlers | undefined;
   /** Takes the snapshot messages of the groups that have no running replica. */
-  readonly suspended?: {
+  readonly suspended: {
     onSnapshotMessage(
       source: { readonly from: NodeId; readonly group: GroupId },
       message: SnapshotMessage,
@@ -49,7 +49,7 @@ export interface FrameDispatcherDeps {
     ): void;
   };
   /** Returns true if the peer's replica may be from before a recovery of the group, or this node's replica is. */
-  isOfOtherEra?(peer: NodeId, group: GroupId): boolean;
+  isOfOtherEra(peer: NodeId, group: GroupId): boolean;
   onBackupMessage(from: NodeId, group: GroupId, message: Uint8Array): void;
   greeted(from: NodeId, frame: Extract<Frame, { kind: "greet" }>): void;
   groupsReported(from: NodeId, frame: Extract<Frame, { kind: "groups" }>): void;
@@ -76,7 +76,7 @@ export class FrameDispatcher {
     const { from } = source;
     const { health, peers, replica, router } = this.#deps;
     if (source.channel === "main") health.recordFrame(from);
-    if (isBetweenReplicas(frame) && this.#deps.isOfOtherEra?.(from, frame.group) === true) return;
+    if (isBetweenReplicas(frame) && this.#deps.isOfOtherEra(from, frame.group)) return;
     switch (frame.kind) {
       case "raft":
         this.#dispatchRaft(from, frame, nowMs);
@@ -166,7 +166,7 @@ export class FrameDispatcher {
     if (message === undefined)
       deps.reportUnknownKind(from, "snapshot messages", newerSnapshotKind(bytes));
     else if (replica === undefined)
-      deps.suspended?.onSnapshotMessage({ from, group }, message, nowMs);
+      deps.suspended.onSnapshotMessage({ from, group }, message, nowMs);
     else replica.onSnapshotMessage(from, message, nowMs);
   }
 

@@ -25,8 +25,8 @@ export interface GroupReporterDeps {
   metadata(): Replica | undefined;
   replicas(): Iterable<Replica>;
   /** Returns the replicas that no longer run, because their groups have been recovered without them. */
-  superseded?(): Iterable<Replica>;
-  stopped?(): Iterable<StoppedReplica>;
+  superseded(): Iterable<Replica>;
+  stopped(): Iterable<StoppedReplica>;
   /** Returns the boot number of this process, once the data directory is open. */
   boot(): number | undefined;
   others(): readonly NodeId[];
@@ -152,8 +152,8 @@ export class GroupReporter {
       if (replica.group === METADATA_GROUP) continue;
       replicas.push(reportOn(replica, boot, this.#deps.nowMs()));
     }
-    for (const replica of this.#deps.superseded?.() ?? []) replicas.push(leaderlessReport(replica));
-    for (const { group, term, applied } of this.#deps.stopped?.() ?? [])
+    for (const replica of this.#deps.superseded()) replicas.push(leaderlessReport(replica));
+    for (const { group, term, applied } of this.#deps.stopped())
       replicas.push({ group, term, applied, isCounted: false, leader: undefined, isStopped: true });
     replicas.sort((one, other) => one.group - other.group);
     return { boot, metadataIndex: machine.appliedIndex, replicas };

@@ -1,6 +1,7 @@
 /** Tests which connection, main or bulk, each kind of message between replicas uses. */
 import { type GroupId, groupId, logIndex, nodeId, Prng, term } from "@kqueuey/base";
 import { expect, test } from "vitest";
+import { peerRepairDefaults } from "../../test/default-deps.ts";
 import { decodeFrame } from "../wire/frame.ts";
 import { createGroupSenders, createPeerRepair } from "./group-senders.ts";
 
@@ -29,7 +30,11 @@ test("large messages use the bulk channel and all others use the main channel", 
   const { net, sent } = recorder();
   const beats: number[] = [];
   const heartbeatSent = (to: number) => beats.push(to);
-  const senders = createGroupSenders(GROUP, net, { others: () => [two, three], heartbeatSent });
+  const senders = createGroupSenders(GROUP, net, {
+    coalesce: () => false,
+    others: () => [two, three],
+    heartbeatSent,
+  });
   const about = { from: nodeId(1), to: two, term: term(1) };
   senders.sendRaft({ kind: "timeout-now", ...about }, undefined, undefined);
   expect(beats).toEqual([]);
@@ -58,7 +63,7 @@ test("a heartbeat that could not be sent is not timed", () => {
   const senders = createGroupSenders(
     groupId(0),
     { send: () => false },
-    { others: () => [two], heartbeatSent },
+    { coalesce: () => false, others: () => [two], heartbeatSent },
   );
   const about = { from: nodeId(1), to: two, term: term(1), commit: logIndex(0), round: 1 };
   senders.sendRaft({ kind: "heartbeat", ...about }, undefined, undefined);
@@ -67,7 +72,11 @@ test("a heartbeat that could not be sent is not timed", () => {
 
 test("a heartbeat of group 0 is timed", () => {
   const beats: number[] = [];
-  const deps = { others: () => [two], heartbeatSent: (to: number) => beats.push(to) };
+  const deps = {
+    coalesce: () => false,
+    others: () => [two],
+    heartbeatSent: (to: number) => beats.push(to),
+  };
   const about = { from: nodeId(1), to: two, term: term(1), commit: logIndex(0), round: 1 };
   const senders = createGroupSenders(groupId(0), recorder().net, deps);
   senders.sendRaft({ kind: "heartbeat", ...about }, undefined, undefined);
@@ -79,6 +88,7 @@ test("repair requests use the main channel and repair responses use the bulk cha
   const repair = createPeerRepair(
     { net, random: new Prng(1) },
     {
+      ...peerRepairDefaults(),
       peers: () => [two],
       isAbandoned: () => false,
       hasIntactLog: () => true,

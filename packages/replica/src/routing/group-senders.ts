@@ -26,14 +26,14 @@ export function createGroupSenders(
   }: {
     readonly others: () => readonly NodeId[];
     readonly heartbeatSent: (to: NodeId) => void;
-    readonly coalesce?: HeartbeatCoalescer["add"];
+    readonly coalesce: HeartbeatCoalescer["add"];
   },
 ): Pick<ReplicaDeps, "others" | "sendRaft" | "sendSnapshot" | "sendHash" | "sendDedup"> {
   return {
     others,
     sendRaft: (message, clusterTime, estimatedTime) => {
       const packet = { group, clusterTime, estimatedTime, message: encodeRaftMessage(message) };
-      if (coalesce?.(message, packet) === true) return;
+      if (coalesce(message, packet)) return;
       const isSent = net.send(message.to, "main", raftFrame([packet]));
       // Responses are matched to heartbeats by count, so counting an unsent heartbeat would skew all later round-trip
       // times. For the same reason only group 0 is timed: it is the only group that every peer is sure to have.

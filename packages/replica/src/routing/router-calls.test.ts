@@ -11,6 +11,7 @@ import {
 } from "@kqueuey/base";
 import { COMMAND, queueId } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test, vi } from "vitest";
+import { routerDefaults } from "../../test/default-deps.ts";
 import {
   type EngineReply,
   type EngineRequest,
@@ -51,6 +52,7 @@ class Bench {
     this.router = new Router(
       { timeoutMs: 5_000, callsMax: 3 },
       {
+        ...routerDefaults(),
         id: me,
         random: new Prng(1),
         replica: () => (this.isOpen ? this.#replica() : undefined),
@@ -69,6 +71,7 @@ class Bench {
   #replica(): RoutedReplica {
     const isLeader = this.leader === me;
     return {
+      machine: undefined,
       isLeader,
       role: { role: isLeader ? "leader" : "follower", leader: this.leader, term: term(1) },
       submit: (ticket, request) => this.executed.push({ ticket, request }),

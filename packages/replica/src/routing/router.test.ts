@@ -14,6 +14,7 @@ import {
 import type { GrantedOutcome } from "@kqueuey/queue";
 import { queueId } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
+import { routerDefaults } from "../../test/default-deps.ts";
 import {
   type EngineReply,
   type EngineRequest,
@@ -100,6 +101,7 @@ class Bench {
     this.router = new Router(
       { timeoutMs: 5_000, callsMax: 10 },
       {
+        ...routerDefaults(),
         id,
         random: new Prng(seed),
         replica: () => replica,

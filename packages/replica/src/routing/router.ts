@@ -54,19 +54,19 @@ const SERIALS_PER_PROCESS = 2 ** 20;
 export interface RouterDeps extends ForwardedRequestsDeps {
   readonly id: NodeId;
   readonly random: Random;
-  readonly links?: Pick<PeerLinks, "isBusy" | "isReceiving">;
+  readonly links: Pick<PeerLinks, "isBusy" | "isReceiving">;
   /** Returns the leader that the nodes report for a data group. See group-table.ts. */
-  reportedLeader?(group: GroupId): { readonly node: NodeId; readonly term: Term } | undefined;
+  reportedLeader(group: GroupId): { readonly node: NodeId; readonly term: Term } | undefined;
   /** Returns false if this node's copy of group 0 is too old to serve calls to data groups. See metadata-lag.ts. */
-  isMetadataCurrent?(): boolean;
+  isMetadataCurrent(): boolean;
   /** Returns true if calls to the group should leave this node. See isolation.ts. */
-  isCutOffFrom?(group: GroupId): boolean;
+  isCutOffFrom(group: GroupId): boolean;
   /** Returns true if a bug has stopped so many replicas of the group that it cannot elect a leader. */
-  isStopped?(group: GroupId): boolean;
+  isStopped(group: GroupId): boolean;
   /** Returns true if the request must wait for the migration of older data. See migration.ts. */
-  mustWait?(request: TracedRequest): boolean;
+  mustWait(request: TracedRequest): boolean;
   /** Reports the reply to a call, just before its caller gets it. */
-  completed?(reply: EngineReply): void;
+  completed(reply: EngineReply): void;
 }
 
 /** A call in flight. */
@@ -184,7 +184,7 @@ export class Router {
    */
   leaderOf(group: GroupId): NodeId | 0 {
     const role = this.#deps.replica(group)?.role;
-    const reported = this.#deps.reportedLeader?.(group);
+    const reported = this.#deps.reportedLeader(group);
     if (reported === undefined) return role?.leader ?? 0;
     const isKnown = role !== undefined && role.leader !== 0 && role.term >= reported.term;
     return isKnown ? role.leader : reported.node;
@@ -267,7 +267,7 @@ export class Router {
     this.#nextCheckMs = nowMs + SCAN_INTERVAL_MS;
     this.observeLeaders();
     for (const group of this.#leaders.keys())
-      if (this.#deps.isStopped?.(group) || this.#deps.isCutOffFrom?.(group)) this.#scanDueMs = 0;
+      if (this.#deps.isStopped(group) || this.#deps.isCutOffFrom(group)) this.#scanDueMs = 0;
     if (nowMs >= this.#scanDueMs) this.#scan(nowMs);
   }
 
@@ -298,7 +298,7 @@ export class Router {
       this.#scanDueMs = Math.min(this.#scanDueMs, call.deadlineMs);
       if (!this.#leaders.has(call.group)) this.#observeLeader(call.group);
       if (call.deadlineMs <= nowMs && !this.#isTransferring(call)) this.#expire(call);
-      else if (this.#deps.isStopped?.(call.group) === true) this.#end(call, whyStopped(call.group));
+      else if (this.#deps.isStopped(call.group)) this.#end(call, whyStopped(call.group));
       else if (this.#isCutOff(call)) this.#end(call, CUT_OFF, "no-quorum");
       else if (this.#isAtFormerLeader(call)) this.#retryLater(call);
     }
@@ -369,7 +369,7 @@ export class Router {
   #startUnchecked(): void {
     const calls = this.#unchecked;
     this.#unchecked = [];
-    const isCurrent = this.#deps.isMetadataCurrent?.() !== false;
+    const isCurrent = this.#deps.isMetadataCurrent();
     for (const call of calls) {
       if (this.#calls.get(call.serial) !== call) continue;
       if (isCurrent || isUndo(call.request)) this.#attempt(call);
@@ -379,7 +379,7 @@ export class Router {
 
   #attempt(call: Call): void {
     const leader = this.#observeLeader(call.group);
-    if (this.#deps.mustWait?.(call.request) === true) {
+    if (this.#deps.mustWait(call.request)) {
       this.#retryLater(call);
       return;
     }
@@ -394,8 +394,7 @@ export class Router {
       };
       this.#waiting.delete(call);
       call.state = { kind: "local", ticket };
-      if (this.#deps.stager?.take(call.group, ticket, request) !== true)
-        replica.submit(ticket, request);
+      if (!this.#deps.stager.take(call.group, ticket, request)) replica.submit(ticket, request);
       return;
     }
     if (leader !== 0 && leader !== this.#deps.id) {
@@ -430,7 +429,7 @@ export class Router {
   /** Returns true if a call may be waiting for a slow link. A timeout would make the caller send its data again. */
   #isTransferring({ request, state, deadlineMs }: Call): boolean {
     const { links } = this.#deps;
-    if (links?.isBusy !== true || state.kind === "waiting") return false;
+    if (!links.isBusy || state.kind === "waiting") return false;
     if (this.#nowMs > deadlineMs + TRANSFER_MS_MAX) return false;
     if (request.kind === "command") return request.command.length > URGENT_BYTES_MAX;
     return (
@@ -442,7 +441,7 @@ export class Router {
 
   /** An undo has no client that could retry it at another node, so it keeps waiting. */
   #isCutOff({ group, request, deadlineMs }: Call): boolean {
-    if (this.#deps.isCutOffFrom?.(group) !== true || isUndo(request)) return false;
+    if (!this.#deps.isCutOffFrom(group) || isUndo(request)) return false;
     const startedMs = deadlineMs - this.#timeoutMs - ("waitMs" in request ? request.waitMs : 0);
     return group !== METADATA_GROUP || this.#nowMs - startedMs >= CUT_OFF_WAIT_MS;
   }
@@ -477,7 +476,7 @@ export class Router {
       return;
     }
     this.#forget(call);
-    this.#deps.completed?.(reply);
+    this.#deps.completed(reply);
     if (reply.kind === "granted" && hasDeadLetters(reply.grant)) this.#deferGrant(call, reply);
     else call.done(call.mayHaveExecuted ? asUncertain(reply) : reply);
   }
@@ -519,7 +518,7 @@ export class Router {
   #end(call: Call, why: string, reason?: FailureReason): void {
     this.#abandon(call, this.#nowMs + this.#timeoutMs);
     const reply = failure("UNAVAILABLE", why, reason);
-    this.#deps.completed?.(reply);
+    this.#deps.completed(reply);
     call.done(reply);
   }
 

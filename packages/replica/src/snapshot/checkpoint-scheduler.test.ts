@@ -77,6 +77,7 @@ class Bench {
   /** Runs the maintenance and returns its actions. */
   run(nowMs = 0): string[] {
     this.scheduler.run(monotonic(nowMs), {
+      isSuspended: false,
       machine: this.machine,
       appliedTerm: term(4),
       isLeader: this.isLeader,

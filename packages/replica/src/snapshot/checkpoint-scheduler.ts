@@ -32,9 +32,9 @@ export interface MaintenanceContext {
   /** The peers whose disks are full. */
   readonly fullPeers: ReadonlySet<NodeId>;
   /** True while erasure no longer waits for followers that are stuck. */
-  readonly isErasureUrgent?: boolean;
+  readonly isErasureUrgent: boolean;
   /** True while a backup needs the next checkpoint to be its own (see freeze-snapshot.ts). */
-  readonly isSuspended?: boolean;
+  readonly isSuspended: boolean;
   readonly began: () => void;
   /** Reports the end of a checkpoint, with undefined on success. It is called from an I/O completion. */
   readonly done: (result: StoreFailure | undefined) => void;
@@ -118,7 +118,7 @@ export class CheckpointScheduler {
     this.#compactLog(context, nowMs);
     this.#dedupStore.persist(context.machine);
     const stats = this.#store.stats();
-    if (stats.checkpointRunning || context.isSuspended === true) return;
+    if (stats.checkpointRunning || context.isSuspended) return;
     const isRequested = this.#serveSnapshotRequests(context.machine.appliedIndex);
     // The leader checkpoints later than its followers, so that they have finished and can take over during its
     // checkpoint.
@@ -187,7 +187,7 @@ export class CheckpointScheduler {
       const sinceMs = known?.match === match ? known.sinceMs : nowMs;
       if (match < status.applied) this.#lagging.set(id, { match, sinceMs });
       const isStuck = nowMs - sinceMs >= STUCK_AFTER_MS;
-      if (isStuck && context.isErasureUrgent === true) continue;
+      if (isStuck && context.isErasureUrgent) continue;
       if (!isStuck || !context.fullPeers.has(id)) needed = Math.min(needed, match + 1);
       else lacked = logIndex(Math.min(lacked ?? match + 1, match + 1));
     }

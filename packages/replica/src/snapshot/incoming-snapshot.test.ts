@@ -8,6 +8,7 @@ import type {
   StoreFailure,
 } from "@kqueuey/storage";
 import { beforeEach, describe, expect, test } from "vitest";
+import { incomingSnapshotDefaults } from "../../test/default-deps.ts";
 import type { SnapshotMessage } from "../wire/snapshot-message.ts";
 import { IncomingSnapshot } from "./incoming-snapshot.ts";
 
@@ -41,6 +42,7 @@ function offered(
   };
   const sent: SnapshotMessage[] = [];
   const receiving = new IncomingSnapshot({
+    ...incomingSnapshotDefaults(),
     store,
     send: (_to, message) => sent.push(message),
     later: (task) => task(),
@@ -85,6 +87,7 @@ function oneChunkFollower(): {
     abort: () => undefined,
   };
   const receiving = new IncomingSnapshot({
+    ...incomingSnapshotDefaults(),
     store: {
       beginInstall: (_manifest, done) => {
         begun.count += 1;
@@ -175,6 +178,7 @@ class Bench {
 
   constructor() {
     this.receiving = new IncomingSnapshot({
+      ...incomingSnapshotDefaults(),
       store: {
         beginInstall: (manifest, done) =>
           this.opens.push((ok) =>

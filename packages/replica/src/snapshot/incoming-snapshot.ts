@@ -28,7 +28,7 @@ export interface IncomingSnapshotDeps {
   /** Reports that the snapshot is now the group's durable state and must be loaded. */
   installed(meta: CheckpointMeta): void;
   /** Reports that the disk has no space for the snapshot that ends at `index`. */
-  didNotFit?(index: LogIndex): void;
+  didNotFit(index: LogIndex): void;
   failed(failure: StoreFailure): void;
 }
 
@@ -231,7 +231,7 @@ export class IncomingSnapshot {
       // Without a response, the leader would offer the same snapshot forever, even after its queues have drained.
       this.#deps.send(from, { kind: "done", id: installer.id, installed: false });
       this.#backoffUntilMs = this.#nowMs + NO_SPACE_BACKOFF_MS;
-      this.#deps.didNotFit?.(installer.meta.index);
+      this.#deps.didNotFit(installer.meta.index);
     }
     this.#deps.failed(failure);
   }

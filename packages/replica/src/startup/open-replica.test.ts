@@ -5,6 +5,7 @@ import { bootstrapMembership, type Entry, type HardState, raftConfig } from "@kq
 import { type NodeStorage, openNodeStorage } from "@kqueuey/storage";
 import { MemoryDisk } from "@kqueuey/storage/testing";
 import { expect, test } from "vitest";
+import { openReplicaDefaults } from "../../test/default-deps.ts";
 import { CLUSTER, GROUP, storagePortsOf } from "../../test/engine-inputs.ts";
 import { creationOf, entryOf } from "../testing/manual-log.ts";
 import { encodeGroupMeta } from "../wire/group-meta.ts";
@@ -69,6 +70,7 @@ function open(
 ): OpenReplicaResult | undefined {
   const ports = storagePortsOf(disk);
   const options: OpenReplicaOptions = {
+    ...openReplicaDefaults(),
     store: storageOn(disk).group(GROUP),
     raft: raftConfig(one),
     random: ports.random,

@@ -52,7 +52,7 @@ type FaultHandler = (caught: unknown) => void;
 export interface OpenReplicaOptions {
   readonly store: GroupStore;
   /** The state of the log, if this process has founded the group since the store was opened. */
-  readonly log?: GroupRecovered | undefined;
+  readonly log: GroupRecovered | undefined;
   readonly raft: RaftConfig;
   readonly random: Random;
   readonly boot: number;
@@ -65,8 +65,8 @@ export interface OpenReplicaOptions {
   /** The I/O for the clock anchor, the discarded messages and the deduplication files. */
   readonly anchors: AnchorPorts;
   /** See {@link loadMachine}. */
-  readonly onFault?: FaultHandler | undefined;
-  readonly limit?: LoadLimit;
+  readonly onFault: FaultHandler | undefined;
+  readonly limit: LoadLimit;
   nowMs(): MonotonicMs;
 }
 
@@ -180,7 +180,7 @@ export function openReplica(
           const dedupStore = new DedupStore(
             options.anchors,
             store.group,
-            options.limit?.admitsArchive,
+            options.limit.admitsArchive,
           );
           dedupStore.load(machine, () => {
             const { base, last } = store.recovered;

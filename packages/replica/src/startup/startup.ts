@@ -192,7 +192,7 @@ export class Startup {
     this.#phase = { kind: "loading", storage };
     const { addressBook, nowMs } = this.#deps;
     addressBook.restore(storage.members);
-    this.#events.members?.(addressBook.members);
+    this.#events.members(addressBook.members);
     if (storage.corruption !== undefined) {
       const what = storage.corruption.message;
       this.#events.log("error", "storage.damaged", { what, next: this.#corruptionAdvice });
@@ -248,10 +248,12 @@ export class Startup {
       if (remaining === 0) this.#running(storage);
     };
     // Group 0 is loaded first, because its lineage decides with which peers the other groups may replicate.
-    this.#loadReplica(storage, { store: storage.group(METADATA_GROUP), probation }, () => {
+    const metadata = { store: storage.group(METADATA_GROUP), probation, log: undefined };
+    this.#loadReplica(storage, metadata, () => {
       for (const group of groups) {
         if (group === METADATA_GROUP) continue;
-        this.#loadReplica(storage, { store: storage.group(group), probation: false }, loaded);
+        const start = { store: storage.group(group), probation: false, log: undefined };
+        this.#loadReplica(storage, start, loaded);
       }
       loaded();
     });

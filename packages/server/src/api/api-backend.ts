@@ -11,6 +11,7 @@ import type { Digests } from "../host/digest-port.ts";
 import type { Host } from "../host/host-port.ts";
 import type { PlainHandler } from "../http/exchange.ts";
 import type { RequestCredentials } from "../http/guard.ts";
+import { WriteBudget } from "../http/write-budget.ts";
 import type { LogFields } from "../observe/log.ts";
 import type { OnRefusal } from "../observe/recent-refusals.ts";
 import { createAwsApi } from "./aws-api.ts";
@@ -35,8 +36,8 @@ export interface ApiBackend {
   readonly identify: (credentials: RequestCredentials) => Identity | Promise<Identity>;
   /** Returns the cluster's identity, if the node knows it. */
   readonly identity: () => string | undefined;
-  /** Reports a call that a transport has refused. `broker` reports its own refusals. */
-  readonly onRefusal?: OnRefusal | undefined;
+  /** Reports a call that a transport has refused. `broker` reports its own. An in-process node has none. */
+  readonly onRefusal: OnRefusal | undefined;
   /** Logs an internal error. */
   readonly onFault: (event: string, fields: LogFields) => void;
 }
@@ -48,13 +49,18 @@ export function nativeOptionsOf({
   node,
   onFault,
   onRefusal,
-}: ApiBackend): StreamOptions {
+}: ApiBackend): Omit<StreamOptions, "limits" | "writeBudget"> {
   return {
     host,
     onRefusal,
     node: { clusterId: config.clusterId, nodeId: config.nodeId, ...node },
     onFault: (error, method, requestId) => onFault("rpc.fault", { requestId, method, error }),
   };
+}
+
+/** Returns the options of a stream that has the default limits and shares its write budget with no other transport. */
+export function standaloneStreamOptionsOf(backend: ApiBackend): StreamOptions {
+  return { ...nativeOptionsOf(backend), limits: {}, writeBudget: new WriteBudget(backend.host) };
 }
 
 /** Creates the handler of the AWS APIs, which checks signatures while authentication is on. */

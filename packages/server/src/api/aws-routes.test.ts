@@ -1,5 +1,6 @@
 /** Tests which requests go to the SQS API when their path also belongs to another route. */
 import { expect, test } from "vitest";
+import { listenerDefaults } from "../../test/default-deps.ts";
 import type { PlainHandler } from "../http/exchange.ts";
 import { createListener } from "../http/listener.ts";
 import { exactPath, pathPrefix } from "../http/router.ts";
@@ -23,7 +24,10 @@ test.each([
     exactPath("/members", named("members")),
     pathPrefix("/backup", (_, response) => response.end("backup")),
   ]);
-  const listener = createListener({ host: "127.0.0.1", port: 0 }, { requests, upgrades: [] });
+  const listener = createListener(
+    { ...listenerDefaults(), host: "127.0.0.1", port: 0 },
+    { requests, upgrades: [] },
+  );
   const { port } = await listener.listen();
   try {
     const init = { method: "POST", headers: { "content-type": type }, body };

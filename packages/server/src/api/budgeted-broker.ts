@@ -21,7 +21,7 @@ const RECEIVE_WAIT_MS = 5_000;
 const SCALAR_BYTES = 8;
 
 /** Returns a broker that reserves the memory of large responses, for calls whose signal has a `response`. */
-export function budgetedBroker(broker: Broker, onRefusal?: OnRefusal): Broker {
+export function budgetedBroker(broker: Broker, onRefusal: OnRefusal | undefined): Broker {
   const reported = <T>(queue: string, admission: Promise<T>): Promise<T> =>
     admission.catch((error: unknown) => {
       onRefusal?.(KQueueyError.from(error), queue);

@@ -9,12 +9,7 @@ import type { ConnectionLimit } from "../http/connection-limit.ts";
 import { CrossOriginPolicy } from "../http/cross-origin.ts";
 import type { PlainHandler } from "../http/exchange.ts";
 import { HTTP_LIMITS } from "../http/limits.ts";
-import {
-  type AdoptingListener,
-  type Certificate,
-  createListener,
-  type ListenerOptions,
-} from "../http/listener.ts";
+import { type AdoptingListener, createListener, type ListenerOptions } from "../http/listener.ts";
 import { type PlainRoute, pathPrefix, type Routes } from "../http/router.ts";
 import { WriteBudget } from "../http/write-budget.ts";
 import { type AdminRouteHandler, registerAdminService } from "./admin/admin-service.ts";
@@ -32,14 +27,15 @@ import { STREAM_LIMITS } from "./rpc/stream/stream-context.ts";
 import { StreamEndpoint } from "./rpc/stream/stream-endpoint.ts";
 
 /** What the routes need besides the backend. */
-export interface RouteDeps extends Required<Pick<ConnectOptions, "identify">> {
+export interface RouteDeps extends Pick<ConnectOptions, "identify"> {
   readonly adminRoute: AdminRouteHandler;
 }
 
 /** How the listener accepts connections. */
-export interface AcceptOptions extends Pick<ListenerOptions, "connectionLimit" | "onAcceptError"> {
-  readonly certificate: Certificate | undefined;
-}
+export type AcceptOptions = Pick<
+  ListenerOptions,
+  "certificate" | "connectionLimit" | "onAcceptError"
+>;
 
 /** The reason that a stopping node gives its stream clients. */
 export const GO_AWAY_REASON = "this node is stopping";
@@ -63,7 +59,7 @@ export class ClientApis {
   }
 
   /** Creates the endpoint of the native API's WebSocket stream. */
-  stream(connectionLimit?: ConnectionLimit): StreamEndpoint {
+  stream(connectionLimit: ConnectionLimit | undefined): StreamEndpoint {
     return new StreamEndpoint(this.#backend.broker, {
       ...nativeOptionsOf(this.#backend),
       writeBudget: this.#writeBudget,
@@ -95,7 +91,6 @@ export class ClientApis {
   /** Creates the listener, which does not listen yet. */
   listener(routes: Routes, options: AcceptOptions): AdoptingListener {
     const { clientListen, requestBodyBytesMax: bodyBytesMax, trustedProxies } = this.#config;
-    const { certificate, ...accepting } = options;
     const bodyBytesInFlightMax = this.#shareOf(HTTP_LIMITS.bodyBytesInFlightMax);
     return createListener(
       {
@@ -103,12 +98,11 @@ export class ClientApis {
         trustedProxies,
         writeBudget: this.#writeBudget,
         crossOrigin: this.#crossOriginPolicy(),
-        ...(certificate === undefined ? {} : { certificate }),
+        ...options,
         allowsPlaintext: this.#config.tlsOptional,
         limits: { bodyBytesMax, bodyBytesInFlightMax },
         onFailure: (error, head) => this.#backend.onFault("http.fault", { path: head.path, error }),
         onRefusal: this.#backend.onRefusal,
-        ...accepting,
       },
       routes,
     );

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import http2 from "node:http2";
 import net from "node:net";
 import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { connectDefaults, frontEndDefaults, listenerDefaults } from "../../test/default-deps.ts";
 import { until } from "../../test/until.ts";
 import { nodeDigests } from "../host/digests.ts";
 import { nodeHost } from "../host/node-host.ts";
@@ -53,15 +54,21 @@ async function startServer() {
   });
   const writeBudget = new WriteBudget(nodeHost);
   const native = createConnectHandler(broker, {
+    ...connectDefaults(),
     host: nodeHost,
     bodyBytesMax: 1_024,
     bodyBytesInFlightMax: 1_024,
     writeBudget,
     onFault: () => undefined,
   });
-  const sqs = createAwsApi({ broker, newRequestId: () => "id", digests: nodeDigests });
+  const sqs = createAwsApi({
+    ...frontEndDefaults(),
+    broker,
+    newRequestId: () => "id",
+    digests: nodeDigests,
+  });
   const listener = createListener(
-    { host: "127.0.0.1", port: 0, writeBudget },
+    { ...listenerDefaults(), host: "127.0.0.1", port: 0, writeBudget },
     { requests: [pathPrefix(RPC_PATH_PREFIX, native), exactPath("/", sqs)], upgrades: [] },
   );
   const { port } = await listener.listen();

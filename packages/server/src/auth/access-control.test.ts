@@ -3,6 +3,7 @@
  * cluster.
  */
 import { expect, test } from "vitest";
+import { accessDefaults } from "../../test/default-deps.ts";
 import { memorySettings } from "../broker/settings/cluster-settings.ts";
 import { nodeHost } from "../host/node-host.ts";
 import { createLogger } from "../observe/log.ts";
@@ -18,6 +19,7 @@ const logger = createLogger({ level: "silent", format: "json", fields: {} });
 test("before a node has caught up with its cluster, monitoring requests are allowed and admin requests are rejected", () => {
   let isCaughtUp = false;
   const access = new AccessControl({
+    ...accessDefaults(),
     auth: "off",
     isSecured: () => isCaughtUp,
     keys: new Map(),
@@ -42,6 +44,7 @@ test("before a node has caught up with its cluster, monitoring requests are allo
 
 test("an access key is accepted by HTTP Basic authentication or as a bearer token", () => {
   const access = new AccessControl({
+    ...accessDefaults(),
     auth: "all",
     isSecured: () => true,
     keys: new Map([["shop", loadKey("shop", "s3cret:/+x")]]),

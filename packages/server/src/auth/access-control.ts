@@ -67,7 +67,7 @@ export interface AccessControlDeps {
   readonly host: Host;
   readonly loadAuthenticator: LoadAuthenticator;
   /** Reports a call that exceeds the connection limit of its access key. */
-  readonly onRefusal?: OnRefusal | undefined;
+  readonly onRefusal: OnRefusal | undefined;
 }
 
 interface KeyLookup {

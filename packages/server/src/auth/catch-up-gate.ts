@@ -66,14 +66,13 @@ export function notCaughtUpError(): KQueueyError {
  * Once the node has a layout, the engine's own check suffices, which does not need a leader of group 0.
  */
 export function createCatchUpCheck(
-  engine: Pick<NodeEngine, "replica" | "peerReports"> &
-    Partial<Pick<NodeEngine, "layout" | "isMetadataCurrent">>,
+  engine: Pick<NodeEngine, "replica" | "peerReports" | "layout" | "isMetadataCurrent">,
   monotonicMs: () => MonotonicMs,
 ): () => boolean {
   let target: number | undefined;
   let hasReachedTarget = false;
   return () => {
-    if (engine.layout !== undefined && engine.isMetadataCurrent === true) return true;
+    if (engine.layout !== undefined && engine.isMetadataCurrent) return true;
     const replica = engine.replica(METADATA_GROUP);
     if (replica?.machine.secret === undefined || replica.role.leader === 0) return false;
     if (hasReachedTarget) return true;

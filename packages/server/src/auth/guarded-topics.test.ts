@@ -2,6 +2,7 @@
 import { must } from "@kqueuey/base";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { expect, test } from "vitest";
+import { accessDefaults } from "../../test/default-deps.ts";
 import { message } from "../../test/partition-bench.ts";
 import type { CallContext } from "../broker/broker.ts";
 import { CallAborter } from "../broker/call-signal.ts";
@@ -34,7 +35,15 @@ async function start() {
   const conditions = new Conditions(logger, () => 0);
   const { access, keys } = new NodeAccess(
     { ...config, auth: "all" },
-    { host: nodeHost, loadAuthenticator, engine, settings, logger, conditions },
+    {
+      ...accessDefaults(),
+      host: nodeHost,
+      loadAuthenticator,
+      engine,
+      settings,
+      logger,
+      conditions,
+    },
   );
   const broker = guardBroker(unguarded, access);
   const key = async (rights: string, limits?: KeyLimits): Promise<CallContext> => {

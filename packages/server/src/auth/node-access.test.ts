@@ -1,6 +1,7 @@
 /** Tests that a node is not ready while it cannot authenticate clients. */
 import { monotonic } from "@kqueuey/base";
 import { expect, test, vi } from "vitest";
+import { accessDefaults } from "../../test/default-deps.ts";
 import { KEY_PREFIX } from "../broker/settings/key-settings.ts";
 import { loadConfig } from "../config/load.ts";
 import { nodeHost } from "../host/node-host.ts";
@@ -19,6 +20,7 @@ test.each([true, false])(
     const logger = createLogger({ level: "silent", format: "json", fields: {} });
     const conditions = new Conditions(logger, () => 0);
     const access = new NodeAccess(config, {
+      ...accessDefaults(),
       host: nodeHost,
       loadAuthenticator,
       engine,
@@ -43,6 +45,7 @@ test("a node that lacks a sealing key is not ready, unless it verifies some keys
   const logger = createLogger({ level: "silent", format: "json", fields: {} });
   const conditions = new Conditions(logger, () => 0);
   const access = new NodeAccess(config, {
+    ...accessDefaults(),
     host: nodeHost,
     loadAuthenticator,
     engine,

@@ -30,7 +30,10 @@ import { cacheUntilChanged, createChangeCounter } from "./setting-changes.ts";
 /** The dependencies of `NodeAccess`. */
 export interface NodeAccessDeps
   extends Pick<AccessControlDeps, "host" | "loadAuthenticator" | "onRefusal"> {
-  readonly engine: Pick<NodeEngine, "call" | "cancel" | "replica" | "peerReports">;
+  readonly engine: Pick<
+    NodeEngine,
+    "call" | "cancel" | "replica" | "peerReports" | "layout" | "isMetadataCurrent"
+  >;
   readonly settings: ClusterSettings;
   readonly conditions: Conditions;
   readonly logger: Logger;

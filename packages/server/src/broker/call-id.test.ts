@@ -1,6 +1,7 @@
 /** Tests that correlation ids appear in responses, errors and the log output of every node involved in a call. */
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";
+import { frontEndDefaults } from "../../test/default-deps.ts";
 import { createAwsApi } from "../api/aws-api.ts";
 import { nodeDigests } from "../host/digests.ts";
 import { CallLog } from "../observe/call-log.ts";
@@ -26,6 +27,7 @@ function setUp(level: "info" | "debug") {
   const { follower } = cluster;
   const calls = new CallMetrics(() => clock.ms, logs[follower.id - 1]);
   const api = createAwsApi({
+    ...frontEndDefaults(),
     broker: calls.measure(follower.broker),
     digests: nodeDigests,
     newRequestId: () => "made-here",

@@ -5,6 +5,7 @@
  */
 import { KQueueyError } from "@kqueuey/contract";
 import { beforeAll, expect, test } from "vitest";
+import { accessDefaults } from "../../test/default-deps.ts";
 import { ACTION_NAMES } from "../api/sqs/actions/registry.ts";
 import { guardBroker } from "../auth/guarded-broker.ts";
 import { NodeAccess } from "../auth/node-access.ts";
@@ -189,6 +190,7 @@ const { config } = loadConfig({ flags: {}, env: {}, readFile: () => "" });
 const { access, keys } = new NodeAccess(
   { ...config, auth: "all" },
   {
+    ...accessDefaults(),
     host: nodeHost,
     loadAuthenticator,
     engine,

@@ -106,8 +106,8 @@ test.each([true, false])(
         if (readings++ === stalledReading) nowMs += 3_000;
         return nowMs;
       };
-      const uptime = hasUptime ? { uptimeMs: read } : {};
-      const clock = new HostClock({ monotonicMs: read, wallMs: read, ...uptime });
+      const uptimeMs = hasUptime ? read : undefined;
+      const clock = new HostClock({ monotonicMs: read, wallMs: read, uptimeMs });
       for (let second = 0; second < 10; second++) {
         nowMs += 1_000;
         clock.monotonicMs();

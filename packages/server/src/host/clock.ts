@@ -16,9 +16,9 @@ export interface ClockSources {
   readonly wallMs: () => number;
   /**
    * The time since boot including suspensions, with 10 ms resolution, or undefined if it cannot be read at the moment.
-   * Omit it on platforms where `monotonicMs` includes suspensions.
+   * It is undefined on platforms where `monotonicMs` includes suspensions.
    */
-  readonly uptimeMs?: () => number | undefined;
+  readonly uptimeMs: (() => number | undefined) | undefined;
 }
 
 /** The clock anomalies detected since the last query. */
@@ -118,5 +118,5 @@ export function readUptimeMs(file: string = "/proc/uptime"): number | undefined 
 export const nodeClock: HostClock = new HostClock({
   monotonicMs: () => performance.now(),
   wallMs: () => Date.now(),
-  ...(process.platform === "linux" ? { uptimeMs: () => readUptimeMs() } : {}),
+  uptimeMs: process.platform === "linux" ? () => readUptimeMs() : undefined,
 });

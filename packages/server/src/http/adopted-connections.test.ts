@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { connect, createServer, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { expect, onTestFinished, test } from "vitest";
+import { listenerDefaults } from "../../test/default-deps.ts";
 import type { PlainHandler } from "./exchange.ts";
 import type { HttpLimits } from "./limits.ts";
 import { createListener, type Listener } from "./listener.ts";
@@ -13,7 +14,10 @@ async function connectTo(
   limits: Partial<HttpLimits> = {},
 ): Promise<{ readonly listener: Listener; readonly client: Socket }> {
   const routes = { requests: [exactPath("/", { handle })], upgrades: [] };
-  const listener = createListener({ host: "127.0.0.1", port: 0, limits }, routes);
+  const listener = createListener(
+    { ...listenerDefaults(), host: "127.0.0.1", port: 0, limits },
+    routes,
+  );
   const server = createServer({ pauseOnConnect: true }, (socket) => listener.adopt(socket));
   await once(server.listen(0, "127.0.0.1"), "listening");
   onTestFinished(() => listener.stop(0).finally(() => server.close()));

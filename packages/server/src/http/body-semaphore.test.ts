@@ -2,6 +2,7 @@
 
 import http from "node:http";
 import { afterEach, expect, test, vi } from "vitest";
+import { listenerDefaults } from "../../test/default-deps.ts";
 import { until } from "../../test/until.ts";
 import { BodySemaphore, type ReleasePermit } from "./body-semaphore.ts";
 import type { PlainRequest, PlainResponse } from "./exchange.ts";
@@ -29,7 +30,12 @@ async function start(limits: Partial<HttpLimits> = {}): Promise<{
       else inFlight.push(() => resolve(OK));
     });
   const listener = createListener(
-    { host: "127.0.0.1", port: 0, limits: { largeBodyBytesMax: 250_000, ...limits } },
+    {
+      ...listenerDefaults(),
+      host: "127.0.0.1",
+      port: 0,
+      limits: { largeBodyBytesMax: 250_000, ...limits },
+    },
     { requests: [{ kind: "plain", matches: () => true, handler: { handle } }], upgrades: [] },
   );
   open.push(listener);

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { connect, Socket } from "node:net";
 import type { Writable } from "node:stream";
 import { expect, onTestFinished, test } from "vitest";
+import { listenerDefaults } from "../../test/default-deps.ts";
 import { ConnectionLimit } from "./connection-limit.ts";
 import { createListener } from "./listener.ts";
 import { pathPrefix } from "./router.ts";
@@ -17,7 +18,10 @@ test("silent connections beyond the limit displace each other, and neither a hea
   ];
   const connectionLimit = new ConnectionLimit(1, 4, () => undefined);
   const options = { host: "127.0.0.1", port: 0, connectionLimit };
-  const listener = createListener(options, { requests, upgrades: [] });
+  const listener = createListener(
+    { ...listenerDefaults(), ...options },
+    { requests, upgrades: [] },
+  );
   const { port } = await listener.listen();
   onTestFinished(() => listener.stop(0));
   const open = async (): Promise<Socket> => {

@@ -1,6 +1,7 @@
 /** Tests which requests of browsers, programs and proxies a listener serves under the cross-origin policy. */
 import http from "node:http";
 import { afterEach, expect, test } from "vitest";
+import { listenerDefaults } from "../../test/default-deps.ts";
 import { type CrossOriginOptions, CrossOriginPolicy } from "./cross-origin.ts";
 import { createListener, type Listener } from "./listener.ts";
 import { exactPath } from "./router.ts";
@@ -32,7 +33,7 @@ async function call(
   });
   const handler = { handle: () => Promise.resolve({ status: 200, headers: {}, body: "" }) };
   listener = createListener(
-    { host: "127.0.0.1", port: 0, crossOrigin },
+    { ...listenerDefaults(), host: "127.0.0.1", port: 0, crossOrigin },
     {
       requests: [
         exactPath("/read", handler),

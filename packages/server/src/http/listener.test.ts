@@ -4,6 +4,7 @@ import http2 from "node:http2";
 import net from "node:net";
 import { connectNodeAdapter } from "@connectrpc/connect-node";
 import { afterEach, describe, expect, test } from "vitest";
+import { listenerDefaults } from "../../test/default-deps.ts";
 import type { DeliveryHooks, PlainHandler, PlainRequest, PlainResponse } from "./exchange.ts";
 import type { HttpLimits } from "./limits.ts";
 import { createListener, type Listener } from "./listener.ts";
@@ -21,7 +22,13 @@ async function start(
 ): Promise<{ port: number; base: string; listener: Listener; failures: unknown[] }> {
   const failures: unknown[] = [];
   const listener = createListener(
-    { host: "127.0.0.1", port: 0, limits, onFailure: (error) => failures.push(error) },
+    {
+      ...listenerDefaults(),
+      host: "127.0.0.1",
+      port: 0,
+      limits,
+      onFailure: (error) => failures.push(error),
+    },
     { requests: [], upgrades: [], ...routes },
   );
   open.push(listener);
@@ -573,7 +580,10 @@ describe("listener shutdown", () => {
 
   test("listening on an address in use fails with an error that names --client-listen", async () => {
     const { port } = await start({});
-    const second = createListener({ host: "127.0.0.1", port }, { requests: [], upgrades: [] });
+    const second = createListener(
+      { ...listenerDefaults(), host: "127.0.0.1", port },
+      { requests: [], upgrades: [] },
+    );
     await expect(second.listen()).rejects.toMatchObject({
       code: "CONFIG_INVALID",
       message: expect.stringMatching(`127.0.0.1:${port} is already in use.*--client-listen`),

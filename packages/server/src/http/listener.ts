@@ -44,25 +44,25 @@ export interface ListenerOptions {
   readonly host: string;
   /** 0 picks a free port. */
   readonly port: number;
-  readonly limits?: Partial<HttpLimits>;
+  readonly limits: Partial<HttpLimits>;
   /** Counts the large responses of plain routes. */
-  readonly writeBudget?: WriteBudget;
-  /** The proxies whose forwarding headers are trusted. None by default. */
-  readonly trustedProxies?: readonly AddressRange[];
-  /** Screens requests from browsers. Without it, every request reaches its handler. */
-  readonly crossOrigin?: CrossOriginPolicy;
+  readonly writeBudget: WriteBudget;
+  /** The proxies whose forwarding headers are trusted. */
+  readonly trustedProxies: readonly AddressRange[];
+  /** Screens requests from browsers. */
+  readonly crossOrigin: CrossOriginPolicy;
   /** If set, connections must use TLS with this certificate. */
-  readonly certificate?: Certificate;
+  readonly certificate: Certificate | undefined;
   /** Also accepts plaintext connections when a certificate is set. */
-  readonly allowsPlaintext?: boolean;
+  readonly allowsPlaintext: boolean;
   /** Called when a handler throws, which the client sees as a 500. The callback should log it. */
-  readonly onFailure?: (error: unknown, head: RequestHead) => void;
+  readonly onFailure: (error: unknown, head: RequestHead) => void;
   /** Called when a request is refused because too many request bytes are in flight. */
-  readonly onRefusal?: OnRefusal | undefined;
+  readonly onRefusal: OnRefusal | undefined;
   /** An edge has none, because its node counts the connections. */
-  readonly connectionLimit?: ConnectionLimit;
+  readonly connectionLimit: ConnectionLimit | undefined;
   /** Called when accepting a connection fails, for example for lack of file descriptors. The listener keeps running. */
-  readonly onAcceptError?: (error: Error) => void;
+  readonly onAcceptError: ((error: Error) => void) | undefined;
 }
 
 /** A TLS certificate and its private key, in PEM format. */
@@ -130,7 +130,7 @@ class HttpListener implements AdoptingListener {
     this.#options = options;
     this.#limits = { ...HTTP_LIMITS, ...options.limits };
     this.#routes = routes;
-    this.#origins = new Origins(options.trustedProxies ?? []);
+    this.#origins = new Origins(options.trustedProxies);
     const { bodyBytesInFlightMax, largeBodyBytesMax, largeBodyWaitMs } = this.#limits;
     this.#bodyLimits = {
       budget: new BodyBudget(bodyBytesInFlightMax),
@@ -240,6 +240,7 @@ class HttpListener implements AdoptingListener {
         socket.once("finish", () => setTimeout(() => socket.destroy(), LINGER_MS).unref());
         this.#http2.emit("connection", socket);
       },
+      tls: undefined,
       firstByteTimeoutMs: this.#limits.headersTimeoutMs,
     };
     const route = (socket: Socket, handlers: ProtocolHandlers): void => {
@@ -259,7 +260,7 @@ class HttpListener implements AdoptingListener {
         route(socket, plaintext);
       })
       .on("tlsClientError", () => undefined);
-    const isStrict = this.#tls !== undefined && this.#options.allowsPlaintext !== true;
+    const isStrict = this.#tls !== undefined && !this.#options.allowsPlaintext;
     const mixed = this.#tls === undefined ? plaintext : { ...plaintext, tls: startTls };
     // A plaintext HTTP/2 client could not read an HTTP/1.1 response, so it only fails the handshake.
     const outer = isStrict ? { ...mixed, http1: rejectPlaintext, http2: startTls } : mixed;
@@ -367,8 +368,7 @@ class HttpListener implements AdoptingListener {
       return;
     }
     const signal = new CallAborter();
-    const { writeBudget } = this.#options;
-    const charge = writeBudget && chargeFor(response, writeBudget);
+    const charge = chargeFor(response, this.#options.writeBudget);
     signal.response = charge;
     let hasResponded = false;
     response.once("close", () => {
@@ -418,7 +418,7 @@ class HttpListener implements AdoptingListener {
       if (!response.headersSent) this.#respond(response, CANCELLED);
       return;
     }
-    this.#options.onFailure?.(error, head);
+    this.#options.onFailure(error, head);
     if (response.headersSent) response.destroy();
     else this.#respond(response, FAILED);
   }
@@ -437,7 +437,7 @@ class HttpListener implements AdoptingListener {
     const route = this.#routes.upgrades.find(({ path }) => path === requestHead.path);
     const rejection = this.#draining
       ? STOPPING
-      : this.#options.crossOrigin?.intercept(requestHead, true);
+      : this.#options.crossOrigin.intercept(requestHead, true);
     if (route === undefined || rejection !== undefined)
       rejectUpgrade(socket, rejection ?? NOT_FOUND);
     else route.handle(request, socket, head);

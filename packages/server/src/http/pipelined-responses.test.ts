@@ -2,6 +2,7 @@
 
 import net from "node:net";
 import { afterEach, expect, test } from "vitest";
+import { listenerDefaults } from "../../test/default-deps.ts";
 import { until } from "../../test/until.ts";
 import type { CallSignal } from "../broker/call-signal.ts";
 import type { DeliveryHooks, PlainResponse } from "./exchange.ts";
@@ -23,7 +24,7 @@ async function start(): Promise<{ readonly port: number; readonly calls: Pending
   const handle = ({ signal }: { readonly signal: CallSignal }): Promise<PlainResponse> =>
     new Promise((respond) => calls.push({ signal, respond }));
   const listener = createListener(
-    { host: "127.0.0.1", port: 0, limits: { bodyBytesInFlightMax: 40 } },
+    { ...listenerDefaults(), host: "127.0.0.1", port: 0, limits: { bodyBytesInFlightMax: 40 } },
     { requests: [{ kind: "plain", matches: () => true, handler: { handle } }], upgrades: [] },
   );
   open.push(listener);

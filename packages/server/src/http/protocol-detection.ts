@@ -17,7 +17,7 @@ const LINGER_MS = 1_000;
 /** The handler for each protocol, and how long a new connection may stay silent. */
 export interface ProtocolHandlers {
   /** Set if the port accepts TLS. The decrypted connection is then routed again. */
-  readonly tls?: ((socket: Socket) => void) | undefined;
+  readonly tls: ((socket: Socket) => void) | undefined;
   readonly http1: (socket: Socket) => void;
   readonly http2: (socket: Socket) => void;
   readonly firstByteTimeoutMs: number;

@@ -1,6 +1,7 @@
 /** Tests rejected WebSocket upgrades from clients that keep their side of the connection open. */
 import net from "node:net";
 import { afterEach, expect, test } from "vitest";
+import { listenerDefaults } from "../../test/default-deps.ts";
 import { guardUpgrade } from "./guard.ts";
 import { createListener, type Listener } from "./listener.ts";
 
@@ -23,7 +24,10 @@ test.each([
       () => undefined,
     );
     const options = { host: "127.0.0.1", port: 0 };
-    const listener = createListener(options, { requests: [], upgrades: [guarded] });
+    const listener = createListener(
+      { ...listenerDefaults(), ...options },
+      { requests: [], upgrades: [guarded] },
+    );
     open.push(listener);
     const { port } = await listener.listen();
     const client = net.connect({ ...options, port, allowHalfOpen: true });

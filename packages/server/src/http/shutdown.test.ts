@@ -1,6 +1,7 @@
 /** Tests that stalled clients do not delay the listener's shutdown. */
 import net from "node:net";
 import { expect, test } from "vitest";
+import { listenerDefaults } from "../../test/default-deps.ts";
 import { createListener } from "./listener.ts";
 
 const REQUEST = "GET / HTTP/1.1\r\nHost: a\r\n\r\n";
@@ -18,7 +19,7 @@ test.each([
   async (_title, bytes) => {
     const handler = { handle: async () => ({ status: 200, headers: {}, body: "ok" }) };
     const listener = createListener(
-      { host: "127.0.0.1", port: 0 },
+      { ...listenerDefaults(), host: "127.0.0.1", port: 0 },
       { requests: [{ kind: "plain", matches: () => true, handler }], upgrades: [] },
     );
     const { port } = await listener.listen();

@@ -2,6 +2,7 @@
 import { generateKeyPairSync, sign } from "node:crypto";
 import net from "node:net";
 import { expect, test } from "vitest";
+import { listenerDefaults } from "../../test/default-deps.ts";
 import { type Certificate, createListener } from "./listener.ts";
 
 /** Encodes an ASN.1 value of less than 64 KiB in DER (X.690). */
@@ -43,7 +44,7 @@ test.each([
   ["that sends nothing does not block shutdown", false],
 ])("a connection to a TLS listener %s", async (_title, ends) => {
   const listener = createListener(
-    { host: "127.0.0.1", port: 0, certificate: makeCertificate() },
+    { ...listenerDefaults(), host: "127.0.0.1", port: 0, certificate: makeCertificate() },
     { requests: [], upgrades: [] },
   );
   const { port } = await listener.listen();
@@ -65,7 +66,14 @@ test("a client that stalls in the TLS handshake does not block shutdown", async 
   // The limits are longer than the test may take, so the shutdown must end without waiting for them.
   const limits = { headersTimeoutMs: 3_600_000, requestTimeoutMs: 3_600_000 };
   const listener = createListener(
-    { limits, host: "127.0.0.1", port: 0, certificate: makeCertificate(), allowsPlaintext: true },
+    {
+      ...listenerDefaults(),
+      limits,
+      host: "127.0.0.1",
+      port: 0,
+      certificate: makeCertificate(),
+      allowsPlaintext: true,
+    },
     { requests: [], upgrades: [] },
   );
   const { port } = await listener.listen();
@@ -82,7 +90,7 @@ test("a client that stalls in the TLS handshake does not block shutdown", async 
 
 test("a TLS-only listener responds to a plaintext request with a hint to use HTTPS", async () => {
   const listener = createListener(
-    { host: "127.0.0.1", port: 0, certificate: makeCertificate() },
+    { ...listenerDefaults(), host: "127.0.0.1", port: 0, certificate: makeCertificate() },
     { requests: [], upgrades: [] },
   );
   const { port } = await listener.listen();

@@ -76,8 +76,8 @@ export interface ClientPortDeps extends NodeBackendDeps {
   readonly callLog: CallLog;
   readonly certificate: Certificate | undefined;
   /** Without it, this process serves all connections. */
-  readonly edges?: EdgeOptions | undefined;
-  readonly health: Omit<HealthSources, "nodeId">;
+  readonly edges: EdgeOptions | undefined;
+  readonly health: Omit<HealthSources, "nodeId" | "identity">;
   /** The metric sources that belong to other components of the node. */
   readonly facts: Pick<
     MetricSources,
@@ -161,7 +161,7 @@ export class ClientPort {
       calls: this.#backend.services.calls,
       peers: engine.members.map(({ id }) => id).filter((id) => id !== nodeId),
       monotonicMs: () => nodeClock.monotonicMs(),
-      conditions: () => health.conditions?.() ?? [],
+      conditions: () => health.conditions(),
       unreadyReason: () => health.unreadyReason(),
       connections: () => this.#listener.connections,
       longestIterationMs: () => health.longestIteration().wallMs,

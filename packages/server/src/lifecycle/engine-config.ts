@@ -15,8 +15,8 @@ const OTHER_CALLS_MAX = 100_000;
 const CHECKPOINT_EVERY_BYTES = 64 * MIB;
 
 /** The part of the engine's configuration that is only known at run time. */
-type RuntimeConfig = Pick<NodeConfig, "walSyncMode" | "clientUrl"> &
-  Required<Pick<NodeConfig, "conditions" | "joins" | "nodeInfo">>;
+type RuntimeConfig = Pick<NodeConfig, "walSyncMode" | "clientUrl" | "conditions" | "nodeInfo"> &
+  Required<Pick<NodeConfig, "joins">>;
 
 /** Builds the `NodeConfig` of this node's engine. */
 export function engineConfig(config: ServerConfig, runtime: RuntimeConfig): NodeConfig {

@@ -34,7 +34,7 @@ export function enginePorts(
 export function brokerPorts(
   host: Host,
   config: ServerConfig,
-): Required<Pick<EnginePorts, "calendar" | "filterMessage" | "runInSlices" | "acceptsCopies">> {
+): Pick<EnginePorts, "calendar" | "filterMessage" | "runInSlices" | "acceptsCopies"> {
   return {
     calendar: nodeCalendar,
     filterMessage,

@@ -32,9 +32,10 @@ export interface NodeBackendDeps extends Pick<StreamNode, "clientUrl" | "leaderU
   readonly settings: ClusterSettings;
   readonly access: Pick<NodeAccess, "access" | "keys">;
   readonly logger: Logger;
-  readonly callLog?: CallLog;
+  readonly callLog: CallLog | undefined;
   /** The settings in which the broker of an in-process cluster differs from that of a server. */
-  readonly brokerOptions?: Pick<EngineBrokerDeps, "hasSimulatedTime" | "snsIdentity">;
+  readonly brokerOptions: Pick<EngineBrokerDeps, "hasSimulatedTime"> &
+    Partial<Pick<EngineBrokerDeps, "snsIdentity">>;
 }
 
 /** Wires a node's engine to what its APIs and its edges call. */
@@ -88,6 +89,7 @@ export class NodeBackend {
         ...{ clientUrl, leaderUrl, directory },
         partitionsOf: (queue) => openPartitionsOf(engine, queue),
         featureLevel: () => servedLevel(engine),
+        whenResponsive: undefined,
       },
       identify: (credentials) => access.connectionCallerOf(credentials),
       identity: () => clusterIdentity(settings),

@@ -62,7 +62,7 @@ export interface NodeMonitorDeps {
   readonly startReserve: StartReserve;
   readonly encryption: NodeTls;
   readonly access: NodeAccess;
-  readonly backups?: BackupScheduler | undefined;
+  readonly backups: BackupScheduler | undefined;
   readonly logger: Logger;
   readonly electionTimeoutMs: number;
 }

@@ -5,6 +5,7 @@ import path from "node:path";
 import { incarnation, nodeId } from "@kqueuey/base";
 import { LEVEL_MIN } from "@kqueuey/queue";
 import { expect, onTestFinished, test, vi } from "vitest";
+import { transportDefaults, transportEventDefaults } from "../../test/default-deps.ts";
 import { freePort } from "../../test/free-port.ts";
 import { clusterIdBytes } from "../config/cluster-id.ts";
 import { loadConfig } from "../config/load.ts";
@@ -39,9 +40,9 @@ async function setUp(levels: { readonly data: number; readonly peer: number }) {
   const greet = vi.fn(() => {
     for (const frame of frames) peer.send(nodeId(1), "main", [frame]);
   });
-  const ignore = (): void => undefined;
   const peer: Transport = new Transport(
     {
+      ...transportDefaults(),
       id: nodeId(2),
       clusterId: clusterIdBytes(config),
       listen: { host, port: 0 },
@@ -53,7 +54,7 @@ async function setUp(levels: { readonly data: number; readonly peer: number }) {
       nonce: 1,
       incarnation: () => incarnation(1),
     },
-    { onPeerUp: greet, onFrame: ignore, onPeerDown: ignore, onSilent: ignore, onRejected: ignore },
+    { ...transportEventDefaults(), onPeerUp: greet },
   );
   onTestFinished(async () => {
     await peer.close();

@@ -32,7 +32,9 @@ export async function checkPeerReleases(
     id: nodeId(config.nodeId),
     clusterId: clusterIdBytes(config),
     listen: peerListen,
-    ...(sockets !== undefined && { sockets }),
+    sockets,
+    buffers: undefined,
+    isQuiescent: () => false,
     // Without peers, the transport dials no node and sends no frame.
     peers: [],
     admit: () => "welcome",
@@ -80,6 +82,8 @@ function listenForOlderPeer(options: TransportOptions): Promise<NodeId | undefin
       onPeerDown: ignore,
       onSilent: ignore,
       onRejected: ignore,
+      onPartialFrame: ignore,
+      onAcceptError: ignore,
     });
     const timer = setTimeout(finish, LISTEN_MS);
     // The node's own transport reports an unusable address when it opens.

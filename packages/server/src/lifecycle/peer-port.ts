@@ -27,14 +27,14 @@ const SILENT_MIN_MS = 2_000;
 
 /** Dependencies of `createPeerPort`. */
 export interface PeerPortDeps {
-  /** Defaults to plaintext TCP. */
-  readonly sockets?: PeerSockets | undefined;
+  /** Undefined for plaintext TCP. */
+  readonly sockets: PeerSockets | undefined;
   readonly engine: NodeEngine;
   /** The pool that the engine uses. */
   readonly buffers: BufferPool;
   readonly logger: Logger;
   /** Takes the frames that carry forwarded administration requests. */
-  readonly relay?: Pick<PeerRelay, "onFrame">;
+  readonly relay: Pick<PeerRelay, "onFrame">;
   /** Called when accepting a connection fails. */
   onAcceptError(error: Error): void;
   /** Called when a peer reports that this node was removed from the cluster. */
@@ -77,7 +77,7 @@ export function createPeerPort(config: ServerConfig, deps: PeerPortDeps): Transp
       id: nodeId(config.nodeId),
       clusterId: clusterIdBytes(config),
       listen: config.peerListen,
-      ...(deps.sockets === undefined ? {} : { sockets: deps.sockets }),
+      sockets: deps.sockets,
       // The engine supplies the peers once the data directory is open.
       peers: [],
       buffers: deps.buffers,
@@ -92,8 +92,7 @@ export function createPeerPort(config: ServerConfig, deps: PeerPortDeps): Transp
     },
     {
       onFrame: (from, channel, frame) => {
-        const isRelayed =
-          !engine.lineage.ignores(from) && deps.relay?.onFrame(from, frame) === true;
+        const isRelayed = !engine.lineage.ignores(from) && deps.relay.onFrame(from, frame);
         if (!isRelayed) engine.onFrame(from, channel, frame);
       },
       onPartialFrame: (from) => engine.onPartialFrame(from),

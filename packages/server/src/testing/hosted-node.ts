@@ -44,10 +44,16 @@ export function hostNode(deps: HostedNodeDeps): HostedNode {
   };
   const settings = new ReplicatedSettings(engine, host);
   const conditions = new Conditions(logger, host.monotonicMs);
-  const access = new NodeAccess(config, { settings, conditions, logger, ...deps });
+  const access = new NodeAccess(config, {
+    settings,
+    conditions,
+    logger,
+    onRefusal: undefined,
+    ...deps,
+  });
   const urlOfNode = (id: number): string | undefined => (id === 0 ? undefined : deps.urlOfNode(id));
   const backend = new NodeBackend(config, {
-    ...{ settings, access, logger, ...deps },
+    ...{ settings, access, logger, callLog: undefined, ...deps },
     clientUrl: () => deps.urlOfNode(config.nodeId),
     leaderUrl: (queue, key) => urlOfNode(leaderOfQueue(engine, queue, key)),
   });

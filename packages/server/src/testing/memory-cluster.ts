@@ -383,6 +383,8 @@ export class MemoryCluster {
         openRejected: fail,
         log: () => undefined,
         roleChanged: () => undefined,
+        members: () => undefined,
+        checkpointing: () => undefined,
         served: (call) => options.served?.(number, call),
       },
       host: this.host,

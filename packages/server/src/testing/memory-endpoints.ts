@@ -4,7 +4,7 @@
  */
 
 import { storedTopicName } from "@kqueuey/queue";
-import { type ApiBackend, awsApiOf, nativeOptionsOf } from "../api/api-backend.ts";
+import { type ApiBackend, awsApiOf, standaloneStreamOptionsOf } from "../api/api-backend.ts";
 import { leaderOfQueue } from "../api/rpc/leader-hint.ts";
 import { createStreamContext } from "../api/rpc/stream/stream-context.ts";
 import type { Broker } from "../broker/broker.ts";
@@ -132,7 +132,10 @@ export class MemoryEndpoints {
       onFault: (_event, fields) => onFault(fields["error"]),
     };
     this.#endpoints.set(node.id, {
-      streams: new MemoryStreams(this.#wire, createStreamContext(broker, nativeOptionsOf(backend))),
+      streams: new MemoryStreams(
+        this.#wire,
+        createStreamContext(broker, standaloneStreamOptionsOf(backend), () => 0),
+      ),
       sqs: new MemorySqs(awsApiOf(backend), this.#wire),
       calls,
     });

@@ -47,6 +47,8 @@ export function testEngineConfig(
     requestTimeoutMs: 1_000_000_000,
     callsMax: 100_000,
     clientUrl: () => "",
+    conditions: undefined,
+    nodeInfo: () => "",
     ...changes,
   };
 }
@@ -62,7 +64,7 @@ export interface MemoryNodeDeps {
   /** Defaults to an empty disk. */
   readonly disk?: MemoryDisk | undefined;
   readonly random: Prng;
-  readonly events: NodeEvents;
+  readonly events: Omit<NodeEvents, "applied">;
   readonly host: Host;
   readonly urlOfNode: (id: number) => string;
   wake(): void;
@@ -157,6 +159,7 @@ export class MemoryNode {
         crc32: nodeCrc32,
         ...brokerPorts(host, server),
         digest: sha256,
+        fragmentBytesMin: undefined,
         random,
         randomBytes: (bytes) => Uint8Array.from({ length: bytes }, () => random.nextU32() & 0xff),
         net: {

@@ -7,7 +7,12 @@ import { setMaxListeners } from "node:events";
 import { createContextValues } from "@connectrpc/connect";
 import { createAsyncIterable, type UniversalServerResponse } from "@connectrpc/connect/protocol";
 import { STREAM_PATH } from "@kqueuey/contract";
-import { type ApiBackend, awsApiOf, nativeOptionsOf } from "../api/api-backend.ts";
+import {
+  type ApiBackend,
+  awsApiOf,
+  nativeOptionsOf,
+  standaloneStreamOptionsOf,
+} from "../api/api-backend.ts";
 import {
   createMethodTable,
   RPC_PATH_PREFIX,
@@ -53,7 +58,7 @@ export class MemoryPort {
     this.#backend = backend;
     this.#context = createStreamContext(
       backend.broker,
-      nativeOptionsOf(backend),
+      standaloneStreamOptionsOf(backend),
       () => this.#connections.size,
     );
     this.#aws = awsApiOf(backend);
@@ -129,6 +134,8 @@ export class MemoryPort {
     const { broker, config, identify } = this.#backend;
     this.#handlerOf ??= createMethodTable(broker, {
       bodyBytesMax: config.requestBodyBytesMax,
+      stopping: new AbortController().signal,
+      registerMore: undefined,
       ...nativeOptionsOf(this.#backend),
     });
     const deliveries: Delivery[] = [];

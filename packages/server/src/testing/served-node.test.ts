@@ -15,7 +15,14 @@ async function start(entry: string, seed = 1) {
   const host = { ...cluster.host, randomBytes };
   const { engine } = cluster.node;
   const onFault = (error: unknown) => expect.fail(String(error));
-  const node = serveNode({ host, engine, config: {}, urlOfNode: String, onFault });
+  const node = serveNode({
+    host,
+    engine,
+    config: {},
+    urlOfNode: String,
+    brokerOptions: { hasSimulatedTime: false },
+    onFault,
+  });
   const key = await node.keys.secure("admin", "test");
   const edge = node.startEdge({ host });
   const { port } = entry === "an edge" ? edge : node;

@@ -20,6 +20,7 @@ function dialMissingPeer(host: string, isPeerConnected: () => boolean): void {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
   lookup.mockImplementation((_name, _options, done) => done(new Error("ENOTFOUND"), ""));
   const link = new PeerLink({
+    buffers: undefined,
     to: nodeId(2),
     channel: "main",
     host,

@@ -60,7 +60,7 @@ export interface PeerLinkOptions {
   readonly host: string;
   readonly port: number;
   readonly sockets: PeerSockets;
-  readonly buffers?: BufferPool | undefined;
+  readonly buffers: BufferPool | undefined;
   /** The limit on bytes buffered in the socket. An urgent frame beyond it closes the link. */
   readonly promptBytesMax: number;
   /** The limit on queued deferrable frames. Beyond it, `send` rejects them. */

@@ -5,6 +5,7 @@ import { setTimeout as pause } from "node:timers/promises";
 import { createServer as createTlsServer } from "node:tls";
 import { BufferPool, incarnation, type NodeId, nodeId } from "@kqueuey/base";
 import { afterEach, expect, test } from "vitest";
+import { transportDefaults, transportEventDefaults } from "../../test/default-deps.ts";
 import { until } from "../../test/until.ts";
 import { type PeerSockets, plainSockets } from "./peer-sockets.ts";
 import { Transport, type TransportOptions } from "./transport.ts";
@@ -105,6 +106,7 @@ async function startPair(
     const partialFrames: number[] = [];
     const transport = new Transport(
       {
+        ...transportDefaults(),
         id,
         clusterId: new Uint8Array(16),
         listen: { host: HOST, port: 0 },
@@ -118,6 +120,7 @@ async function startPair(
         ...options,
       },
       {
+        ...transportEventDefaults(),
         onFrame: (_from, channel, frame) => {
           if (channel === "main") frames.push(frame);
         },

@@ -47,10 +47,10 @@ export interface TransportOptions {
   readonly listen: { readonly host: string; readonly port: number };
   /** The initial peers. `setPeers` changes them. */
   readonly peers: readonly PeerAddress[];
-  /** Defaults to plaintext. */
-  readonly sockets?: PeerSockets;
+  /** Undefined for plaintext TCP. */
+  readonly sockets: PeerSockets | undefined;
   /** The engine's pool, which holds the frames that are read from the main channel and may hold those that are sent. */
-  readonly buffers?: BufferPool | undefined;
+  readonly buffers: BufferPool | undefined;
   readonly frameBytesMax: number;
   /** The per-connection buffer limits for urgent and deferrable frames. */
   readonly promptBytesMax: number;
@@ -61,9 +61,11 @@ export interface TransportOptions {
   readonly nonce: number;
   incarnation(): Incarnation;
   /** Returns true while the node has no work and should wake rarely. */
-  isQuiescent?(): boolean;
-  /** Decides whether a connecting node is a member. By default, exactly the nodes in `peers` are. */
-  admit?(from: NodeId, incarnation: Incarnation): "welcome" | "unknown-node" | "removed-node";
+  isQuiescent(): boolean;
+  /** Decides whether a connecting node is a member. If it is undefined, exactly the nodes in `peers` are. */
+  readonly admit:
+    | ((from: NodeId, incarnation: Incarnation) => "welcome" | "unknown-node" | "removed-node")
+    | undefined;
 }
 
 /** A handshake that was rejected, by the peer or by this node. */
@@ -81,7 +83,7 @@ export interface PeerRejection {
 export interface TransportEvents {
   onFrame(from: NodeId, channel: Channel, frame: Uint8Array): void;
   /** A large frame is arriving on the main channel, and no small frame has arrived for some time. */
-  onPartialFrame?(from: NodeId): void;
+  onPartialFrame(from: NodeId): void;
   onPeerUp(peer: NodeId, channel: Channel): void;
   /** The outbound or the inbound connection of a peer was lost. */
   onPeerDown(peer: NodeId, channel: Channel): void;
@@ -89,7 +91,7 @@ export interface TransportEvents {
   onSilent(peer: NodeId, channel: Channel): void;
   onRejected(rejection: PeerRejection): void;
   /** Accepting a connection failed, for example for lack of file descriptors. Later connections may still succeed. */
-  onAcceptError?(error: Error): void;
+  onAcceptError(error: Error): void;
 }
 
 interface Incoming {
@@ -186,7 +188,7 @@ export class Transport implements Net {
         resolve();
       });
     });
-    this.#server.on("error", (error) => this.#events.onAcceptError?.(error));
+    this.#server.on("error", (error) => this.#events.onAcceptError(error));
     this.#isOpen = true;
     for (const link of this.#links.values()) link.open();
     this.#scheduleKeepalive(performance.now());
@@ -265,7 +267,7 @@ export class Transport implements Net {
   /** Chooses the long interval only if no connection can time out during it, so that it delays no detection. */
   #scheduleKeepalive(nowMs: number): void {
     const sinceMs = nowMs + QUIESCENT_KEEPALIVE_INTERVAL_MS - this.#options.silentAfterMs;
-    const mayWait = this.#options.isQuiescent?.() === true && this.#hasHeardAllSince(sinceMs);
+    const mayWait = this.#options.isQuiescent() && this.#hasHeardAllSince(sinceMs);
     const intervalMs = mayWait ? QUIESCENT_KEEPALIVE_INTERVAL_MS : KEEPALIVE_INTERVAL_MS;
     this.#keepaliveDueMs = nowMs + intervalMs;
     this.#keepaliveTimer = setTimeout(() => this.#keepalive(), intervalMs);
@@ -386,7 +388,7 @@ export class Transport implements Net {
       else if (!reader.isWithinFrame) reportedMs = incoming.lastHeardMs;
       else if (hello.channel === "main" && incoming.lastHeardMs - reportedMs >= PARTIAL_FRAME_MS) {
         reportedMs = incoming.lastHeardMs;
-        this.#events.onPartialFrame?.(hello.from);
+        this.#events.onPartialFrame(hello.from);
       }
     };
     const feed = (chunk: Uint8Array): void => afterRead(reader.push(chunk, onFrame));

@@ -22,6 +22,7 @@ import { Conditions } from "../../src/observe/conditions.ts";
 import { createLogger } from "../../src/observe/log.ts";
 import { Histogram } from "../../src/observe/metrics/histogram.ts";
 import { MemoryCluster } from "../../src/testing/memory-cluster.ts";
+import { accessDefaults } from "../default-deps.ts";
 import { addNodeWithoutReplicas } from "../without-replicas.ts";
 
 export interface GuardedNode extends AsyncDisposable {
@@ -65,6 +66,7 @@ export async function startGuardedNode(
   const conditions = new Conditions(logger, () => 0);
   const clock = { aheadMs: 0 };
   const access = new NodeAccess(config, {
+    ...accessDefaults(),
     host: { ...nodeHost, wallMs: () => wallTime(nodeHost.wallMs() + clock.aheadMs) },
     loadAuthenticator,
     engine,
@@ -92,7 +94,9 @@ export async function startGuardedNode(
     certificate: undefined,
     relay: new PeerRelay({ isAvailable: () => false, send: () => false, onFault: () => undefined }),
     logger,
+    brokerOptions: { hasSimulatedTime: false },
     health: {
+      conditions: () => [],
       unreadyReason: () => undefined,
       longestIteration: () => ({ wallMs: 0, cpuMs: 0 }),
       log: () => engine.log,

@@ -9,7 +9,9 @@ import type { Broker } from "../../src/broker/broker.ts";
 import { nodeHost } from "../../src/host/node-host.ts";
 import { createListener } from "../../src/http/listener.ts";
 import { pathPrefix } from "../../src/http/router.ts";
+import { WriteBudget } from "../../src/http/write-budget.ts";
 import type { OnRefusal } from "../../src/observe/recent-refusals.ts";
+import { connectDefaults, listenerDefaults } from "../default-deps.ts";
 
 export interface RpcServer extends AsyncDisposable {
   readonly host: string;
@@ -53,16 +55,22 @@ export async function startRpcServer(
     leaderUrl: options.leaderUrl ?? (() => server.leaderUrl),
     partitionsOf: options.partitionsOf ?? (() => 0),
     featureLevel: () => server.featureLevel,
+    directory: undefined,
+    whenResponsive: undefined,
   };
   const { monotonicMs = nodeHost.monotonicMs } = options;
+  const streamHost = { ...nodeHost, monotonicMs: () => monotonic(monotonicMs()) };
   const stream = new StreamEndpoint(broker, {
-    ...options,
-    host: { ...nodeHost, monotonicMs: () => monotonic(monotonicMs()) },
+    limits: options.limits ?? {},
+    writeBudget: new WriteBudget(streamHost),
+    connectionLimit: undefined,
+    host: streamHost,
     node,
     onFault,
     onRefusal,
   });
   const rpc = createConnectHandler(broker, {
+    ...connectDefaults(),
     host: nodeHost,
     bodyBytesMax: 8 * 1_048_576,
     bodyBytesInFlightMax: options.bodyBytesInFlightMax ?? 64 * 1_048_576,
@@ -70,7 +78,7 @@ export async function startRpcServer(
     onRefusal,
   });
   const listener = createListener(
-    { host: "127.0.0.1", port: 0 },
+    { ...listenerDefaults(), host: "127.0.0.1", port: 0 },
     {
       requests: [pathPrefix(RPC_PATH_PREFIX, rpc)],
       upgrades: [

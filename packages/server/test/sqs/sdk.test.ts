@@ -28,6 +28,7 @@ import { nodeDigests } from "../../src/host/digests.ts";
 import { createListener, type Listener } from "../../src/http/listener.ts";
 import { MemoryCluster } from "../../src/testing/memory-cluster.ts";
 import type { MemoryNode } from "../../src/testing/memory-node.ts";
+import { frontEndDefaults, listenerDefaults } from "../default-deps.ts";
 
 let node: MemoryNode;
 let listener: Listener;
@@ -37,12 +38,13 @@ let endpoint: string;
 beforeEach(async () => {
   ({ node } = new MemoryCluster());
   const handler = createAwsApi({
+    ...frontEndDefaults(),
     broker: node.broker,
     digests: nodeDigests,
     newRequestId: () => crypto.randomUUID(),
   });
   listener = createListener(
-    { host: "127.0.0.1", port: 0 },
+    { ...listenerDefaults(), host: "127.0.0.1", port: 0 },
     { requests: [{ kind: "plain", matches: isAwsRequest, handler }], upgrades: [] },
   );
   const { port } = await listener.listen();

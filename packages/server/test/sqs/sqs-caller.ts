@@ -8,6 +8,7 @@ import { nodeDigests } from "../../src/host/digests.ts";
 import type { PlainHandler, PlainRequest, PlainResponse } from "../../src/http/exchange.ts";
 import { MemoryCluster } from "../../src/testing/memory-cluster.ts";
 import type { MemoryNode } from "../../src/testing/memory-node.ts";
+import { frontEndDefaults } from "../default-deps.ts";
 
 /** A response with its parsed body. */
 export interface SqsReply {
@@ -21,7 +22,7 @@ export interface SqsReply {
 
 export const QUEUES_URL = "http://sqs.test:9324/000000000000";
 
-interface CallerOptions extends Pick<AwsDeps, "authenticate"> {
+interface CallerOptions extends Partial<Pick<AwsDeps, "authenticate">> {
   /** Defaults to a new single-node cluster. */
   readonly cluster?: MemoryCluster;
   /** The nodes to which calls go, in round-robin order. Defaults to all. */
@@ -43,6 +44,7 @@ export class SqsCaller {
     this.#apis = through.map((node) =>
       createAwsApi(
         {
+          ...frontEndDefaults(),
           broker: wrap?.(node.broker, node) ?? node.broker,
           digests: nodeDigests,
           newRequestId: () => "00000000-0000-4000-8000-0000000000aa",

@@ -444,6 +444,8 @@ export class SimCluster {
       requestTimeoutMs: options.requestTimeoutMs ?? 5_000,
       callsMax: 10_000,
       clientUrl: () => `sim://${id}`,
+      conditions: undefined,
+      nodeInfo: () => "",
       ...options.groups?.configOf(id),
       ...(!this.hasPlanner && { placement: { isDisabled: true } }),
     };
@@ -460,6 +462,9 @@ export class SimCluster {
         this.log(id, `${state.role} of term ${state.term}, leader ${state.leader}${where}`);
       },
       applied: (group, entry, machine) => this.#notifyApplied(node, group, entry, machine),
+      members: () => undefined,
+      served: () => undefined,
+      checkpointing: () => undefined,
     };
   }
 

@@ -266,17 +266,15 @@ export class NodeProcess {
   #guarded(events: NodeEvents): NodeEvents {
     const hasEnded = (): boolean => this.#state.kind === "ended";
     return {
+      ...events,
       fatal: (reason) => {
         if (!hasEnded()) events.fatal(reason);
       },
       openRejected: (rejection) => {
         if (!hasEnded()) events.openRejected(rejection);
       },
-      log: events.log,
-      roleChanged: events.roleChanged,
       applied: (group, entry, machine) => {
-        if (!hasEnded())
-          events.applied?.(group, this.#host.pool?.copyEntry(entry) ?? entry, machine);
+        if (!hasEnded()) events.applied(group, this.#host.pool?.copyEntry(entry) ?? entry, machine);
       },
     };
   }

@@ -25,11 +25,15 @@ export function permitsCopies(policy: string | undefined, isTrusted: boolean): b
 }
 
 /** The ports through which a node's courier evaluates filters and policies. */
-export const TOPIC_PORTS: Pick<EnginePorts, "acceptsCopies" | "filterMessage"> = {
+export const TOPIC_PORTS: Pick<EnginePorts, "acceptsCopies" | "filterMessage" | "runInSlices"> = {
   filterMessage: ({ body }) => {
     const [text = ""] = decodeUtf8(body)?.split(PADDING) ?? [];
     return ({ filter }) => matchesFilter(filter, text);
   },
   acceptsCopies: ({ queueId, isTrusted }, metadata) =>
     permitsCopies(metadata.extraAttribute(queueId, POLICY_ATTRIBUTE), isTrusted),
+  runInSlices: (steps, done) => {
+    for (let isDone = false; !isDone; ) isDone = steps.next().done === true;
+    done(false);
+  },
 };

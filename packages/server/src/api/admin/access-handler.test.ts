@@ -2,6 +2,7 @@
 
 import { wallTime } from "@kqueuey/base";
 import { expect, test } from "vitest";
+import { clusterKeysDefaults } from "../../../test/default-deps.ts";
 import { ClusterKeys } from "../../auth/keys/cluster-keys.ts";
 import { KeyAdmin } from "../../auth/keys/key-admin.ts";
 import { CallAborter } from "../../broker/call-signal.ts";
@@ -11,7 +12,12 @@ import { createAccessHandler } from "./access-handler.ts";
 
 function setUp() {
   const settings = memorySettings();
-  const keys = new ClusterKeys({ settings, sealingKeys: [], onUndecryptable: () => undefined });
+  const keys = new ClusterKeys({
+    ...clusterKeysDefaults(),
+    settings,
+    sealingKeys: [],
+    onUndecryptable: () => undefined,
+  });
   const admin = new KeyAdmin({
     settings,
     keys,

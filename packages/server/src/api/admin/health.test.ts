@@ -10,6 +10,7 @@ function setUp() {
   let reason: string | undefined;
   const handlers = createHealthHandlers(
     {
+      identity: () => undefined,
       nodeId: 7,
       unreadyReason: () => reason,
       longestIteration: () => ({ wallMs: 3.4567, cpuMs: 1 }),

@@ -17,9 +17,9 @@ export interface NodeHealth {
   /** The number of synced WAL writes since the process started, and the applied index of the Raft log. */
   log(): { readonly syncs: number; readonly appliedIndex: number };
   /** The names of the active node conditions: problems that do not stop the node. */
-  conditions?(): readonly string[];
+  conditions(): readonly string[];
   /** The identity of the node's cluster, if the node knows it. */
-  identity?(): string | undefined;
+  identity(): string | undefined;
 }
 
 type ProbePath = "/healthz" | "/readyz" | "/clusterz";
@@ -51,7 +51,7 @@ function readOnly(respond: (request: PlainRequest) => Promise<PlainResponse>): P
 }
 
 function withIdentity(response: PlainResponse, health: NodeHealth): PlainResponse {
-  const identity = health.identity?.() ?? NO_IDENTITY;
+  const identity = health.identity() ?? NO_IDENTITY;
   return { ...response, headers: { ...response.headers, [CLUSTER_HEADER]: identity } };
 }
 
@@ -62,7 +62,7 @@ function liveness(health: NodeHealth): PlainResponse {
     cpuMs: Math.round(cpuMs * 100) / 100,
   };
   const { nodeId } = health;
-  const conditions = health.conditions?.() ?? [];
+  const conditions = health.conditions();
   // `longestTurn` is the deprecated name of `longestIteration`.
   return json(200, {
     status: "ok",
@@ -77,7 +77,7 @@ function liveness(health: NodeHealth): PlainResponse {
 function readiness(health: NodeHealth): PlainResponse {
   const reason = health.unreadyReason();
   const { nodeId } = health;
-  const conditions = health.conditions?.() ?? [];
+  const conditions = health.conditions();
   if (reason === undefined) return json(200, { status: "ready", nodeId, conditions });
   return json(503, { status: "unready", nodeId, reason, conditions });
 }

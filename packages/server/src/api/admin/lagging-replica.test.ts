@@ -2,6 +2,7 @@
 import { setImmediate } from "node:timers/promises";
 import { monotonic, must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
+import { clusterKeysDefaults } from "../../../test/default-deps.ts";
 import { ClusterKeys } from "../../auth/keys/cluster-keys.ts";
 import { KeyAdmin } from "../../auth/keys/key-admin.ts";
 import { CallAborter } from "../../broker/call-signal.ts";
@@ -34,6 +35,7 @@ async function ask(handler: PlainHandler, route: string, body: object = {}) {
 
 function keysAt({ host }: MemoryCluster, { settings }: MemoryNode): PlainHandler {
   const keys = new ClusterKeys({
+    ...clusterKeysDefaults(),
     settings,
     sealingKeys: [SEALING_KEY],
     onUndecryptable: () => undefined,

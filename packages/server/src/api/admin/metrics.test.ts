@@ -36,6 +36,7 @@ async function expose(
   syncTimes.observe(3);
   const bytes = await renderNodeMetrics(
     {
+      edges: undefined,
       engine: node.engine,
       calls,
       version: "1.2.3",

@@ -55,9 +55,9 @@ export interface FrontEndDeps {
    * Verifies the signature and returns the sender. It is undefined while authentication is off. Authentication can be
    * turned on at run time, so the handler reads this property for each request.
    */
-  readonly authenticate?: Authenticate | undefined;
+  readonly authenticate: Authenticate | undefined;
   /** Called for an internal error, which the client sees as InternalFailure. The callback should log it. */
-  readonly onFault?: (error: KQueueyError, requestId: string) => void;
+  readonly onFault: (error: KQueueyError, requestId: string) => void;
 }
 
 /**
@@ -84,7 +84,7 @@ export function createFrontEnd(deps: FrontEndDeps, services: Services): PlainHan
       } catch (error) {
         const awsError = service.errorOf(error);
         if (awsError.kind === "InternalFailure") {
-          deps.onFault?.(KQueueyError.from(error), requestId);
+          deps.onFault(KQueueyError.from(error), requestId);
         }
         const response = protocol.writeError(awsError, requestId, request);
         const lacksQuorum = KQueueyError.is(error) && error.details["resource"] === "quorum";

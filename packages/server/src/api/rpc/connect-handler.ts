@@ -35,7 +35,7 @@ import {
   setWriteTimeout,
   trackDelivery,
 } from "../../http/respond.ts";
-import { type ResponseCharge, WriteBudget } from "../../http/write-budget.ts";
+import type { ResponseCharge, WriteBudget } from "../../http/write-budget.ts";
 import type { OnRefusal } from "../../observe/recent-refusals.ts";
 import type { Caller } from "./caller.ts";
 import { addErrorDetail, connectErrorJson } from "./connect-errors.ts";
@@ -48,6 +48,7 @@ import {
   RESPONSE_MEMORY,
   type RegisterService,
   registerServices,
+  type ServiceOptions,
 } from "./connect-services.ts";
 import { rpcRequestKind } from "./request-kind.ts";
 
@@ -69,17 +70,17 @@ export interface ConnectOptions {
   readonly bodyBytesInFlightMax: number;
   /** How long a client may leave a pending response unread. Defaults to the listener's limit. */
   readonly writeTimeoutMs?: number;
-  /** The budget that the process's transports share. Without it, the handler has its own. */
-  readonly writeBudget?: WriteBudget;
+  /** The budget that the process's transports share. */
+  readonly writeBudget: WriteBudget;
   readonly onFault: OnFault;
   /** Reports a call that exceeds `bodyBytesInFlightMax`. */
-  readonly onRefusal?: OnRefusal | undefined;
-  /** Ends streaming responses when aborted. Without it, the server never ends them. */
-  readonly stopping?: AbortSignal;
+  readonly onRefusal: OnRefusal | undefined;
+  /** Ends streaming responses when aborted. */
+  readonly stopping: AbortSignal;
   /** Adds a service to those of the broker. */
-  readonly registerMore?: RegisterService;
-  /** Authenticates the caller, or throws UNAUTHENTICATED. Without it, all callers are anonymous. */
-  readonly identify?: (request: NodeRequest) => Identity | Promise<Identity>;
+  readonly registerMore: RegisterService;
+  /** Authenticates the caller, or throws UNAUTHENTICATED. */
+  readonly identify: (request: NodeRequest) => Identity | Promise<Identity>;
 }
 
 /** Creates the handler for all paths under `RPC_PATH_PREFIX`. */
@@ -87,7 +88,7 @@ export function createConnectHandler(broker: Broker, options: ConnectOptions): N
   const handlerOf = createMethodTable(broker, options);
   const newCallId = createUuidSource(options.host);
   const budget = new BodyBudget(options.bodyBytesInFlightMax, options.host.monotonicMs);
-  const { onRefusal, writeBudget = new WriteBudget(options.host) } = options;
+  const { onRefusal, writeBudget } = options;
   const scheduler = new RequestScheduler(options.host, REQUESTS_PER_ITERATION);
   return (request, response) => {
     const path = request.url?.split("?", 1)[0] ?? "";
@@ -117,15 +118,14 @@ export function createConnectHandler(broker: Broker, options: ConnectOptions): N
 /** Returns a function that finds the handler of a path. The handlers use no socket. */
 export function createMethodTable(
   broker: Broker,
-  options: Omit<ConnectOptions, "bodyBytesInFlightMax" | "identify">,
+  options: ServiceOptions & Pick<ConnectOptions, "bodyBytesMax">,
 ): (path: string) => UniversalHandler | UniversalHandlerFn {
   const router = createConnectRouter({
     acceptCompression: [compressionGzip],
     readMaxBytes: options.bodyBytesMax,
     jsonOptions: JSON_OPTIONS,
   });
-  const { host, onFault, registerMore, stopping = new AbortController().signal } = options;
-  registerServices(router, broker, { host, onFault, stopping, registerMore });
+  registerServices(router, broker, options);
   const handlers = new Map<string, UniversalHandler>();
   for (const handler of router.handlers) handlers.set(handler.requestPath, handler);
   return (path) => handlers.get(path) ?? unknownMethod(path);
@@ -178,8 +178,8 @@ async function serve(exchange: Exchange): Promise<void> {
     .set(CALL_ID, callId);
   let reply: UniversalServerResponse;
   try {
-    const caller = identify?.(request);
-    if (caller !== undefined) values.set(CALLER, caller instanceof Promise ? await caller : caller);
+    const caller = identify(request);
+    values.set(CALLER, caller instanceof Promise ? await caller : caller);
     const universal = universalRequestFromNodeRequest(request, response, undefined, values);
     capTimeout(universal.header);
     const body =

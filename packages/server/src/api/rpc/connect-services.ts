@@ -64,7 +64,7 @@ export interface ServiceOptions {
   readonly onFault: OnFault;
   /** Ends streaming responses when aborted. */
   readonly stopping: AbortSignal;
-  readonly registerMore?: RegisterService | undefined;
+  readonly registerMore: RegisterService | undefined;
 }
 
 /** Registers a service that does not call the broker. */

@@ -2,6 +2,7 @@
 
 import { connect } from "node:net";
 import { expect, test } from "vitest";
+import { connectDefaults, listenerDefaults } from "../../../test/default-deps.ts";
 import { until } from "../../../test/until.ts";
 import { nodeHost } from "../../host/node-host.ts";
 import { createListener } from "../../http/listener.ts";
@@ -19,6 +20,7 @@ test("a client that does not read its response is disconnected, and its messages
   const message = { body: new Uint8Array(1_000_000).fill(1), attributes: [] };
   for (let sent = 0; sent < MESSAGES; sent++) await broker.send(CONTEXT, "q", [message]);
   const handler = createConnectHandler(broker, {
+    ...connectDefaults(),
     host: nodeHost,
     bodyBytesMax: 1_048_576,
     bodyBytesInFlightMax: 1_048_576,
@@ -26,7 +28,7 @@ test("a client that does not read its response is disconnected, and its messages
     onFault: () => undefined,
   });
   const routes = { requests: [pathPrefix(RPC_PATH_PREFIX, handler)], upgrades: [] };
-  const listener = createListener({ host: "127.0.0.1", port: 0 }, routes);
+  const listener = createListener({ ...listenerDefaults(), host: "127.0.0.1", port: 0 }, routes);
   const { port } = await listener.listen();
   const client = connect(port, "127.0.0.1").pause();
   client.on("error", () => undefined);

@@ -37,17 +37,15 @@ export interface ClusterKeysDeps {
   readonly sealingKeys: readonly SealingKey[];
   /** Called when none of this node's sealing keys can decrypt the secret of the access key `id`. */
   readonly onUndecryptable: (id: string) => void;
-  /**
-   * Returns a counter that changes whenever a setting may have changed. Without it, every lookup reads the settings.
-   */
-  readonly changes?: () => number;
+  /** Returns a counter that changes whenever a setting may have changed. */
+  readonly changes: () => number;
 }
 
 /** Looks up, decrypts and caches the cluster's access keys. */
 export class ClusterKeys implements KeySource {
   readonly #settings: ClusterSettings;
   readonly #onUndecryptable: (id: string) => void;
-  readonly #changes: (() => number) | undefined;
+  readonly #changes: () => number;
   readonly #cache = new Map<string, CacheEntry>();
   #sealingKeys: readonly SealingKey[];
   #generated: { readonly text: string; readonly keys: readonly SealingKey[] } | undefined;
@@ -78,9 +76,9 @@ export class ClusterKeys implements KeySource {
   }
 
   #find(id: string): CacheEntry | undefined {
-    const at = this.#changes?.();
+    const at = this.#changes();
     const cached = this.#cache.get(id);
-    if (at !== undefined && cached?.at === at) return cached;
+    if (cached?.at === at) return cached;
     const text = this.#settings.get(KEY_PREFIX + id);
     if (text === undefined) {
       this.#cache.delete(id);

@@ -2,6 +2,7 @@
 
 import { wallTime } from "@kqueuey/base";
 import { expect, test } from "vitest";
+import { clusterKeysDefaults } from "../../../test/default-deps.ts";
 import { type ClusterSettings, memorySettings } from "../../broker/settings/cluster-settings.ts";
 import { nodeHost } from "../../host/node-host.ts";
 import { SealingKey } from "../../host/sealing-key.ts";
@@ -21,6 +22,7 @@ function setUp(
   const time = { nowMs: 1_000 };
   const undecryptable: string[] = [];
   const keys = new ClusterKeys({
+    ...clusterKeysDefaults(),
     settings,
     sealingKeys,
     onUndecryptable: (id) => undecryptable.push(id),

@@ -4,6 +4,7 @@
 import { encodeUtf8, must } from "@kqueuey/base";
 import type { EngineReply } from "@kqueuey/replica";
 import { expect, test } from "vitest";
+import { brokerDefaults } from "../../../test/default-deps.ts";
 import { nodeCrc32 } from "../../host/crc32.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
 import type { Broker } from "../broker.ts";
@@ -26,6 +27,7 @@ const MESSAGE = { body: encodeUtf8("a"), attributes: [] };
 
 function brokerOn(cluster: MemoryCluster, isStopping = (): boolean => false): Broker {
   return createEngineBroker(cluster.node.engine, {
+    ...brokerDefaults(),
     clusterId: "memory",
     crc32: nodeCrc32,
     host: cluster.host,

@@ -1,6 +1,7 @@
 /** Tests the search across queues on an in-memory cluster whose nodes take turns serving the calls. */
 import { must } from "@kqueuey/base";
 import { expect, test } from "vitest";
+import { brokerDefaults } from "../../../test/default-deps.ts";
 import {
   bodiesOf,
   context,
@@ -215,7 +216,9 @@ test("the searches of a node share one rate, and a ninth is throttled", async ()
   const bench = new SearchBench({ nodes: 1 });
   await bench.fill("q", 1);
   const { time, node } = bench.cluster;
-  const search = new ClusterSearch(new QueueCalls(node.engine, node.host), () => node.broker, {});
+  const search = new ClusterSearch(new QueueCalls(node.engine, node.host), () => node.broker, {
+    ...brokerDefaults(),
+  });
   const find = () => search.findMessages(context(), { text: "x", queues: [] });
   const startMs = time.nowMs;
   const running = Promise.all(Array.from({ length: 8 }, find));

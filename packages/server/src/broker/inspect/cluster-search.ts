@@ -36,7 +36,7 @@ const NOTHING: ScanStep = { next: [], work: 0 };
 /** The clock and the timers of searches. */
 export interface ClusterSearchDeps {
   /** True if time passes only when a test advances it. A search then must not pause. */
-  readonly hasSimulatedTime?: boolean;
+  readonly hasSimulatedTime: boolean;
 }
 
 type MayRead = (queue: string) => boolean;
@@ -163,7 +163,7 @@ export class ClusterSearch implements FindApi {
   /** Waits until the rate allows a step. Returns false if the call's time ends first. */
   async #awaitTurn(endMs: number): Promise<boolean> {
     const nowMs = this.#calls.host.monotonicMs();
-    const turnMs = nowMs + (this.#deps.hasSimulatedTime === true ? 0 : this.#rate.waitMs(nowMs));
+    const turnMs = nowMs + (this.#deps.hasSimulatedTime ? 0 : this.#rate.waitMs(nowMs));
     const waitMs = Math.min(turnMs, endMs) - nowMs;
     if (waitMs > 0) await sleep(this.#calls.host, waitMs);
     return turnMs <= endMs;

@@ -2,6 +2,7 @@
 import { ByteWriter, encodeUtf8 } from "@kqueuey/base";
 import { DEFAULT_ATTRIBUTES, encodeReceive, NO_REQUEST_ID, queueId } from "@kqueuey/queue";
 import { expect, test } from "vitest";
+import { brokerDefaults } from "../../../test/default-deps.ts";
 import { EngineSpy } from "../../../test/engine-spy.ts";
 import { nodeCrc32 } from "../../host/crc32.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
@@ -29,7 +30,7 @@ async function setUp(receiveWaitMs = 0): Promise<Fixture> {
   await broker.send(call, "q", messages);
   const spy = new EngineSpy(node.engine);
   const calls = new QueueCalls(node.engine, node.host);
-  const receiver = new Receiver(calls, { crc32: nodeCrc32 });
+  const receiver = new Receiver(calls, { ...brokerDefaults(), crc32: nodeCrc32 });
   const receive = (options: Partial<ReceiveOptions> = {}): Promise<unknown> =>
     receiver.receive(call, "q", { maxMessages: 1, ...options }).then(
       ({ count }) => count,

@@ -25,8 +25,8 @@ import { reportHoldersOf, startReport, workerOf } from "./worker-reports.ts";
 /** The checksum, clock and timer that `Receiver` uses. */
 export interface ReceiverDeps {
   readonly crc32: Crc32;
-  /** Returns true while the node is shutting down, so that polls stop waiting. Defaults to false. */
-  isStopping?(): boolean;
+  /** Returns true while the node is shutting down, so that polls stop waiting. */
+  isStopping(): boolean;
 }
 
 /** Retry interval of a long poll while the queue is at its in-flight limit. */
@@ -209,7 +209,7 @@ export class Receiver {
       await this.#pause(Math.min(leftMs, IN_FLIGHT_RETRY_MS));
       // At shutdown the engine ends the long polls that wait inside it. This poll waits here instead, so it must check
       // for shutdown itself.
-      isLast = this.#deps.isStopping?.() === true;
+      isLast = this.#deps.isStopping();
     }
   }
 

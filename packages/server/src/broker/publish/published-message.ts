@@ -15,7 +15,7 @@ import type { TopicRoute } from "./topic-source.ts";
 /** The settings from which a native publish gets the ARN and the URLs of its envelope. */
 export interface AddressDeps {
   /** An in-process cluster has none, and uses the defaults of a server. */
-  readonly snsIdentity?:
+  readonly snsIdentity:
     | (() => { readonly region: string; readonly account: string; readonly baseUrl: string })
     | undefined;
 }

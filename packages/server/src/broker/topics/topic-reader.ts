@@ -32,8 +32,8 @@ const QUEUE_WAIT_MS = 1_000;
 /** The collaborators of the operations on topics. */
 export interface TopicDeps {
   readonly host: Host;
-  /** The engine's port of this name. Without it, every queue accepts copies. */
-  readonly acceptsCopies?: CopyPermission | undefined;
+  /** The engine's port of this name. */
+  readonly acceptsCopies: CopyPermission;
 }
 
 /** Implements the broker's operations that read topics. */
@@ -171,7 +171,7 @@ export class TopicReader {
     const entry = local.findQueue(queue);
     if (entry?.state !== "active") return "missing";
     const copy = { topic, queue, queueId: entry.queueId, isTrusted };
-    if (this.#deps.acceptsCopies?.(copy, local) === false) return "forbidden";
+    if (!this.#deps.acceptsCopies(copy, local)) return "forbidden";
     return this.#hasLeaders(entry) ? undefined : "unavailable";
   }
 

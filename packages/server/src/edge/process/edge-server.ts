@@ -43,7 +43,7 @@ export class EdgeServer {
     });
     const { api, proxy } = this.backend;
     const apis = new ClientApis(api, count);
-    this.#stream = apis.stream();
+    this.#stream = apis.stream(undefined);
     const identify = (request: NodeRequest): ReturnType<typeof api.identify> =>
       api.identify(credentialsOf(request, origins));
     const upgrade: UpgradeRoute["handle"] = (request, socket, head) =>
@@ -53,7 +53,11 @@ export class EdgeServer {
       );
     const requests = apis.routes({ identify, adminRoute: proxy.adminRoute }, proxy.routes());
     const routes = { requests, upgrades: [{ path: STREAM_PATH, handle: upgrade }] };
-    this.listener = apis.listener(routes, { certificate });
+    this.listener = apis.listener(routes, {
+      certificate,
+      connectionLimit: undefined,
+      onAcceptError: undefined,
+    });
   }
 
   /** Serves a connection. `number` is the node's number for it. */

@@ -43,8 +43,8 @@ export interface MetricSources {
   longestIterationMs(): number;
   /** The estimated memory use of a busy node with this configuration. */
   readonly memoryBudgetBytes: number;
-  /** Absent if the node has no edges. */
-  readonly edges?: EdgeUsage | undefined;
+  /** Undefined if the node has no edges. */
+  readonly edges: EdgeUsage | undefined;
   /** Resolves with undefined if the free space cannot be read. */
   freeBytes(): Promise<number | undefined>;
 }

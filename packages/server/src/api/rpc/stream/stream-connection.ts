@@ -418,7 +418,7 @@ export class StreamConnection {
       this.#send(header, encode, done, charge);
       return;
     }
-    const partitions = queue === undefined ? 0 : (node.partitionsOf?.(queue) ?? 0);
+    const partitions = queue === undefined ? 0 : node.partitionsOf(queue);
     this.#send({ leaderUrl, partitions, ...header }, encode, done, charge);
   }
 

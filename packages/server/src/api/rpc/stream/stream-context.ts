@@ -11,7 +11,7 @@ import {
 import type { Broker } from "../../../broker/broker.ts";
 import type { Host } from "../../../host/host-port.ts";
 import { RequestScheduler } from "../../../http/request-scheduler.ts";
-import { WriteBudget } from "../../../http/write-budget.ts";
+import type { WriteBudget } from "../../../http/write-budget.ts";
 import type { ClusterDirectory } from "../../../members/cluster-directory.ts";
 import type { OnRefusal } from "../../../observe/recent-refusals.ts";
 import type { OnFault } from "../connect-services.ts";
@@ -75,13 +75,13 @@ export interface StreamNode {
    */
   readonly leaderUrl: (queue?: string, key?: PartitionKey) => string | undefined;
   /** The number of partitions that take the queue's new messages, or 0 if the queue is not partitioned. */
-  readonly partitionsOf?: (queue: string) => number;
+  readonly partitionsOf: (queue: string) => number;
   /** The cluster's feature level, as far as this node knows. */
   readonly featureLevel: () => number;
   /** The cluster's identity and members. It returns the same object for as long as they do not change. */
-  readonly directory?: (() => ClusterDirectory) | undefined;
+  readonly directory: (() => ClusterDirectory) | undefined;
   /** Calls `run` once the engine is known to respond. Only an edge has this, because its engine is another process. */
-  readonly whenResponsive?: (run: () => void) => void;
+  readonly whenResponsive: ((run: () => void) => void) | undefined;
 }
 
 /** State shared by all stream connections of a node. */
@@ -98,24 +98,24 @@ export interface StreamContext {
   readonly countConnections: () => number;
   readonly onFault: OnFault;
   /** Reports a call that exceeds a limit of its connection. */
-  readonly onRefusal?: OnRefusal | undefined;
+  readonly onRefusal: OnRefusal | undefined;
 }
 
 /** What a `StreamContext` is made from, besides the broker. */
 export interface StreamOptions
   extends Pick<StreamContext, "host" | "node" | "onFault" | "onRefusal"> {
-  readonly limits?: Partial<StreamLimits>;
-  /** The budget that the process's transports share. Without it, the stream has its own. */
-  readonly writeBudget?: WriteBudget;
+  readonly limits: Partial<StreamLimits>;
+  /** The budget that the process's transports share. */
+  readonly writeBudget: WriteBudget;
 }
 
 /** Creates the context for the connections of one process. */
 export function createStreamContext(
   broker: Broker,
   options: StreamOptions,
-  countConnections = (): number => 0,
+  countConnections: () => number,
 ): StreamContext {
-  const { host, node, onFault, onRefusal, writeBudget = new WriteBudget(host) } = options;
+  const { host, node, onFault, onRefusal, writeBudget } = options;
   const limits = { ...STREAM_LIMITS, ...options.limits };
   return {
     host,

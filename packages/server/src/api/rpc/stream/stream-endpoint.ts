@@ -19,7 +19,7 @@ import { StreamSocket } from "./stream-socket.ts";
 type UpgradeArguments = Parameters<WebSocketServer["handleUpgrade"]>;
 
 interface StreamEndpointOptions extends StreamOptions {
-  readonly connectionLimit?: ConnectionLimit | undefined;
+  readonly connectionLimit: ConnectionLimit | undefined;
 }
 
 /** The name under which the `kqueuey` command of every release connects. */
