@@ -5,6 +5,7 @@ import { BUFFER_BUGS } from "./catalogue/buffers.ts";
 import { CONSENSUS_BUGS } from "./catalogue/consensus.ts";
 import { DATA_GROUP_BUGS } from "./catalogue/data-groups.ts";
 import { DISK_FAULT_BUGS } from "./catalogue/disk-faults.ts";
+import { ENGINE_INVARIANT_BUGS } from "./catalogue/engine-invariants.ts";
 import { ERASURE_BUGS } from "./catalogue/erasure.ts";
 import { FAIR_BUGS } from "./catalogue/fair.ts";
 import { FIFO_BUGS } from "./catalogue/fifo.ts";
@@ -58,4 +59,5 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...MIGRATION_BUGS,
   ...SLOW_LINK_BUGS,
   ...SHORTAGE_BUGS,
+  ...ENGINE_INVARIANT_BUGS,
 ];

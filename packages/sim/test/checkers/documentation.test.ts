@@ -4,6 +4,7 @@ import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { Auditor } from "../../src/auditor/auditor.ts";
 import { CalmPeriods } from "../../src/checkers/calm-periods.ts";
+import { EngineInvariants } from "../../src/checkers/engine-invariants.ts";
 import {
   checkersOfGroup,
   crossGroupCheckers,
@@ -33,6 +34,7 @@ describe("checker documentation", () => {
   const names = [
     ...checkersOfGroup(new Auditor(), { keepsTime: true }),
     ...historyCheckers(),
+    new EngineInvariants(() => undefined),
     ...crossGroupCheckers(groups),
     ...partitionCheckers(groups, new CalmPeriods(groups, () => true)),
   ].map((checker) => checker.name);

@@ -1,0 +1,90 @@
+/** Planted bugs that corrupt the private state of the engine, one for each subject of its invariant checks. */
+import type { PlantedBug } from "../bug.ts";
+import {
+  faultFree,
+  PACE,
+  shortLeases,
+  withDataGroups,
+  withDeadLetterQueue,
+  withFaults,
+  withSmallFiles,
+} from "../tuning.ts";
+
+/** The planted bugs that the engine's invariant checks must catch. */
+export const ENGINE_INVARIANT_BUGS: readonly PlantedBug[] = [
+  {
+    name: "a-former-leader-keeps-its-budget",
+    promise: "only the current leaders of a node share its budgets",
+    patches: [
+      {
+        file: "replica/src/leader/leadership.ts",
+        find: "this.#deps.node.budgets.remove(this.#usage);",
+        replace: "",
+      },
+    ],
+    caughtBy: ["engine-invariants"],
+    plan: (plan) =>
+      withFaults(faultFree(plan), { everyMs: 3_000, faultyMs: 4_000 }, (atMs) => [
+        { kind: "pause", atMs, victim: "leader", durationMs: 2_000 },
+      ]),
+    seedsMax: 5,
+  },
+  {
+    name: "a-new-call-sets-no-timer",
+    promise: "a call without a response fails at its deadline",
+    patches: [
+      {
+        file: "replica/src/routing/router.ts",
+        find: "this.#scanDueMs = Math.min(this.#scanDueMs, call.deadlineMs);\n    this.#newCalls",
+        replace: "this.#newCalls",
+      },
+    ],
+    caughtBy: ["engine-invariants"],
+    plan: faultFree,
+    seedsMax: 5,
+  },
+  {
+    name: "an-answered-shipment-counts-as-unanswered",
+    promise: "a group counts as unresponsive only while a shipment waits for it",
+    patches: [
+      {
+        file: "replica/src/courier/courier.ts",
+        find: "this.#unansweredSinceMs.delete(group);",
+        replace: "",
+      },
+    ],
+    caughtBy: ["engine-invariants"],
+    plan: (plan) => withDeadLetterQueue(shortLeases(withDataGroups(plan))),
+    seedsMax: 5,
+  },
+  {
+    name: "a-cancelled-poll-keeps-waiting",
+    promise: "a long poll waits only while its caller does",
+    patches: [
+      {
+        file: "replica/src/group/replica.ts",
+        find: "this.#leadership?.receives.cancel(ticket);",
+        replace: "",
+      },
+    ],
+    caughtBy: ["engine-invariants"],
+    seedsMax: 10,
+  },
+  {
+    name: "apply-during-a-snapshot-installation",
+    promise: "no entry is applied while a snapshot is being installed",
+    patches: [
+      {
+        file: "replica/src/group/replica-snapshots.ts",
+        find: "if (begun) this.#deps.applier.isInstalling = true;",
+        replace: "",
+      },
+    ],
+    caughtBy: ["engine-invariants"],
+    plan: (plan) =>
+      withFaults(withSmallFiles(faultFree(plan)), { ...PACE, everyMs: 3_000 }, (atMs) => [
+        { kind: "crash", atMs, victim: 1, power: false, effect: 0, durationMs: 2_500 },
+      ]),
+    seedsMax: 10,
+  },
+];
