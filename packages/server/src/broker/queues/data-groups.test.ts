@@ -5,7 +5,7 @@
 import { encodeUtf8, groupId, must } from "@kqueuey/base";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { expect, test, vi } from "vitest";
-import { BEFORE_GROUPS, receiveOld, restartAll } from "../../../test/old-data.ts";
+import { BEFORE_GROUPS, migrate, receiveOld, restartAll } from "../../../test/old-data.ts";
 import { PartitionBench } from "../../../test/partition-bench.ts";
 import { QueuePolicies } from "../../auth/policy/queue-policies.ts";
 import { MemoryCluster } from "../../testing/memory-cluster.ts";
@@ -107,6 +107,22 @@ test("a pause holds at once, survives an election in the queue's group, and its 
   const poll = broker.receive(call, "q", { ...RECEIVE, waitMs: 60_000 });
   await bench.finish(broker.pauseQueue(call, "q", false));
   expect((await poll).count).toBe(1);
+});
+
+test("resuming a queue in group 0 wakes its poll while a data group of the same node is busy", async () => {
+  const bench = new PartitionBench({ ...BEFORE_GROUPS, nodes: 1 });
+  const { cluster } = bench;
+  await bench.create("old");
+  await bench.sendEach("old", ["job"]);
+  migrate(cluster);
+  await bench.create("busy");
+  const { broker } = cluster;
+  await bench.finish(broker.pauseQueue(call, "old", true));
+  const poll = broker.receive(call, "old", { ...RECEIVE, waitMs: 20_000 });
+  const resumed = broker.pauseQueue(call, "old", false);
+  for (let sends = 0; sends < 10; sends++) await broker.send(call, "busy", messages(1));
+  await bench.finish(resumed);
+  expect((await bench.finish(poll)).count).toBe(1);
 });
 
 test("statistics are sorted, paged and totalled across groups, with their expiry counts", async () => {
