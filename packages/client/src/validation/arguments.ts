@@ -122,6 +122,7 @@ export function normalise<Values extends Readonly<Record<string, unknown>>>(
   let changes: Record<string, unknown> | undefined;
   for (const name in rules) {
     const value = values[name];
+    if (value === undefined) continue;
     const rule = rules[name];
     const number = isNumericString(value) ? Number(value) : value;
     const converted =
