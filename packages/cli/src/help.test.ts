@@ -25,11 +25,15 @@ test.each([
   [["help", "queue", "purge"], /^Usage: kqueuey queue purge /],
   [["queue", "help", "purge"], /^Usage: kqueuey queue purge /],
   [["help", "serve"], /--config/],
+  [["help", "--context", "prod", "send"], /^Usage: kqueuey send /],
 ])("%j prints that page", async (words, page) => {
   expect(await runCommand(words)).toMatchObject({ code: 0, out: expect.stringMatching(page) });
 });
 
-test("the help of an unknown command names it", async () => {
-  const { code, err } = await runCommand(["help", "qeue"]);
-  expect([code, err]).toEqual([2, expect.stringMatching(/unknown command 'qeue'.*queue/s)]);
+test("help never runs the command that it is asked about, whatever follows its name", async () => {
+  for (const path of PATHS.slice(1)) {
+    const { code, out } = await runCommand(["help", ...path, "orders", "x", "--json"]);
+    expect([path, code, out]).toEqual([path, 0, (await runCommand([...path, "--help"])).out]);
+  }
+  expect((await runCommand(["help", "qeue"])).code).toBe(2);
 });

@@ -53,10 +53,9 @@ export function reorderArguments(program: Command, args: readonly string[]): Reo
   const rest = args.slice(at);
   // Commander's `help` reads one word, so it would take `--all` for a command and ignore a subcommand.
   if (rest[0] === "help" && rest.length > 1 && command.commands.length > 0) {
-    const topic = rest.slice(1).filter((word) => !word.startsWith("-"));
-    const asked = reorderArguments(program, [...path, ...topic]);
-    const isKnown = asked.words.length === asked.path.length;
-    return { ...asked, words: isKnown ? [...asked.path, "--help"] : asked.words };
+    const asked = reorderArguments(program, [...path, ...rest.slice(1)]).path;
+    if (asked.length > path.length || rest.includes("--all"))
+      return { path: asked, words: [...asked, "--help"], unknown };
   }
   if (unknown !== undefined) return { path, words: [...path, unknown], unknown };
   // If the command is incomplete, drop the options, so that the error is about the command.
