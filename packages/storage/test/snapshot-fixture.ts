@@ -142,6 +142,8 @@ export class Receiver {
   holdsLast = false;
   /** The index of its own latest checkpoint. */
   covered = 0;
+  /** The size of the bodies that a snapshot replaces. */
+  bodyBytes = 0;
   generation = 1;
   reserveReleases = 0;
   /** Called when the reserve is released. Returns whether that frees space. */
@@ -159,7 +161,7 @@ export class Receiver {
       generationNumber: () => this.generation,
       covered: () => this.covered,
       hasEntry: () => this.holdsLast,
-      liveBytes: () => 0,
+      bodyBytes: () => this.bodyBytes,
       isLogIdle: () => this.isQuiet,
       installed: (loaded) => {
         this.installed.push(loaded);

@@ -404,7 +404,7 @@ describe("the WAL on a full disk", () => {
     }
   });
 
-  test("votes and small snapshots on a full disk leave room for a snapshot that frees the segments", () => {
+  test("votes on a full disk leave room for the marker of a snapshot, which frees the segments", () => {
     const fixture = openedFixture({ segmentBytes: 4 * SEGMENT_BYTES });
     fixture.fill(1, 31);
     fixture.tick(0);
@@ -419,12 +419,9 @@ describe("the WAL on a full disk", () => {
     expect(votes).toBeLessThan(1_000);
     const snapshotMarker = { index: logIndex(40), term: term(4), directory: "groups/3/gen-2" };
     const marker = fixture.begin({ snapshotMarker });
-    const isWrittenIfItFrees = (bytes: number): boolean => {
-      fixture.wal.expedite(GROUP, bytes);
-      fixture.disk.run();
-      return marker.result !== undefined;
-    };
-    expect([1_000, SEGMENT_BYTES].map(isWrittenIfItFrees)).toEqual([false, true]);
+    fixture.wal.expedite(GROUP, 0);
+    fixture.disk.run();
+    expect(marker.result?.ok).toBe(true);
     for (const segment of fixture.wal.coveredSegments()) fixture.wal.reclaim(segment);
     fixture.disk.run();
     expect(fixture.wal.stats().space).toBe("ample");

@@ -101,7 +101,7 @@ export class GroupEngine implements GroupStore {
       generationNumber: () => this.#components.generation.number,
       covered: () => this.#components.generation.meta?.index ?? 0,
       hasEntry: (point) => this.#components.tail.termAt(point.index) === point.term,
-      liveBytes: () => this.liveBytes(),
+      bodyBytes: () => Math.max(this.liveBytes(), this.#components.source.bodyBytes),
       isLogIdle: () => this.#components.tail.waiting === 0,
       installed: (loaded) => this.#replace(loaded),
       failed: (failure) => this.#fail(failure),

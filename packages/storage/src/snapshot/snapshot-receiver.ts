@@ -28,8 +28,8 @@ export interface SnapshotReceiverDeps {
   covered(): number;
   /** Whether the log contains the entry with this index and term. */
   hasEntry(point: { readonly index: LogIndex; readonly term: Term }): boolean;
-  /** The size of the live message bodies. */
-  liveBytes(): number;
+  /** The disk space that the message bodies of the old state take at least. */
+  bodyBytes(): number;
   /** Whether no append is pending. */
   isLogIdle(): boolean;
   /** Called when the snapshot has become the group's state. */
@@ -135,7 +135,7 @@ export class SnapshotReceiver {
     if (isIdle && activation.stage === "unsent") this.#appendMarker(activation);
     else if (isIdle && activation.stage === "named") this.#switch(activation);
     // On a full disk, the marker or a vote may be waiting for the space that only this snapshot can free.
-    const freedBytes = this.#store.liveBytes() - activation.loaded.map.ledger.allLiveBytes;
+    const freedBytes = this.#store.bodyBytes() - activation.loaded.source.bodyBytes;
     this.#deps.wal.expedite(this.#deps.group, freedBytes);
   }
 

@@ -4,8 +4,8 @@
  *
  * 1. A follower's entries stop at the reserved blocks.
  * 2. Votes, the writes of a start and snapshots that free little space may use three quarters of them.
- * 3. The removal or reset of a group may use all but one. So may a snapshot that frees at least the size of the
- *    reserved blocks, and the appends for which it waits.
+ * 3. The removal or reset of a group may use all but one. So may a snapshot and the appends for which it waits, if it
+ *    frees at least the size of the reserved blocks, or replaces entries that keep a segment from being reclaimed.
  * 4. The last block is for the record that reclaims a segment.
  */
 import type { GroupId, Ring } from "@kqueuey/base";

@@ -97,6 +97,13 @@ export class SegmentTable {
     return ids;
   }
 
+  /** Whether a sealed segment has an entry of `group` above `index`. */
+  isSealedAbove(group: GroupId, index: number): boolean {
+    for (const { state, lastIndexes } of this.#segments.values())
+      if (state === "sealed" && (lastIndexes.get(group) ?? 0) > index) return true;
+    return false;
+  }
+
   /** Records that the entries of `group` from `from` on were truncated. */
   truncate(group: GroupId, from: number): void {
     for (const { lastIndexes } of this.#segments.values()) {

@@ -161,7 +161,8 @@ export class WalWriter implements Wal {
   }
 
   expedite(group: GroupId, freedBytes: number): void {
-    if (freedBytes < reservedBytes(this.#config.segmentBytes)) return;
+    const freesSegment = this.#segments.isSealedAbove(group, this.#covered.get(group) ?? 0);
+    if (!freesSegment && freedBytes < reservedBytes(this.#config.segmentBytes)) return;
     if (expediteAppends(this.#queue, group)) this.#pump();
   }
 
