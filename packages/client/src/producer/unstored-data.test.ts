@@ -49,6 +49,18 @@ test("a send warns about data whose JSON has none of its content", async () => {
   ]);
 });
 
+// A process emits each warning only once, so this test precedes the one that expects the warning.
+test("the index that forEach passes to a handler's send causes no warning", async () => {
+  const { mails, warnings } = await setUp();
+  await mails.send("first");
+  const worker = mails.work(({ text }, { send }) => {
+    if (text === "first") ["a", "b"].forEach(js(send.bind(undefined, "mails")));
+  });
+  await expect.poll(() => worker.stats().completed).toBe(3);
+  await worker.stop();
+  expect(warnings).toEqual([]);
+});
+
 test("a handler's send warns about a third argument", async () => {
   const { mails, warnings } = await setUp();
   await mails.send("first");
@@ -65,6 +77,15 @@ test("the index that map passes to publish causes no warning", async () => {
   const { client, warnings } = await setUp();
   const news = client.topic("news");
   await Promise.all(["a", "b"].map(js(news.publish.bind(news))));
+  expect(warnings).toEqual([]);
+});
+
+test("the key that a Map's forEach passes to call causes no warning", async () => {
+  const { mails, warnings } = await setUp();
+  const worker = mails.work(() => "done");
+  new Map([[7, "a"]]).forEach(js(mails.call.bind(mails)));
+  await expect.poll(() => worker.stats().completed).toBe(1);
+  await worker.stop();
   expect(warnings).toEqual([]);
 });
 

@@ -48,18 +48,22 @@ export function warnNotStored(owner: string, given: object, known: object): void
   });
 }
 
-/** Warns about a third argument of a handler's `send`, which has only two. */
-export function warnExtraArgument(extra: unknown): void {
-  if (extra === undefined) return;
+/** Warns about a third argument of a handler's `send`, which has only two, unless `forEach` has passed it. */
+export function warnExtraArgument(extra: unknown, list: unknown): void {
+  if (withoutIndex(extra, list) === undefined) return;
   warnOnce(
     "the third argument of a handler's send was not stored",
     () => "put data and options into the message, as in send(queue, { data, delayMs })",
   );
 }
 
-/** Returns the options of a call that sends. `items.map(queue.send)` passes an index and the list in their place. */
+/**
+ * Returns the options of a call that sends. `items.map(queue.send)` passes an index and the list in their place, and
+ * the `forEach` of a `Map` passes a key and the map.
+ */
 export function withoutIndex<Options>(options: Options, list: unknown): Options | undefined {
-  return typeof options === "number" && Array.isArray(list) ? undefined : options;
+  const isCollection = Array.isArray(list) || list instanceof Map;
+  return typeof options === "number" && isCollection ? undefined : options;
 }
 
 function suggestionFor(name: string, known: object): string | undefined {

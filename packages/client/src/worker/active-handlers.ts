@@ -64,8 +64,8 @@ export class ActiveHandler implements MessageContext, JobFacts {
 
   /** This and `progress` are getters, so that they can be destructured and cost nothing until they are used. */
   get send(): MessageContext["send"] {
-    return (queue, message, extra?: unknown) => {
-      warnExtraArgument(extra);
+    return (queue, message, extra?: unknown, list?: unknown) => {
+      warnExtraArgument(extra, list);
       this.#outputs.send(this, queue, message);
     };
   }

@@ -56,8 +56,8 @@ export class BatchMarks implements BatchContext {
   readonly job: BatchContext["job"] = (message) => {
     const job = this.#jobOf("job", message);
     const call = this.#call;
-    const send: MessageContext["send"] = (target, followUp, extra?: unknown) => {
-      warnExtraArgument(extra);
+    const send: MessageContext["send"] = (target, followUp, extra?: unknown, list?: unknown) => {
+      warnExtraArgument(extra, list);
       this.#checkChange("job(message).send", message);
       job.send(target, followUp);
     };
