@@ -5,7 +5,8 @@
  * - Only a leader has receives that wait or are proposed, and its counters and reservations agree with them.
  * - Reservations and incoming messages exist only while a command is pending.
  * - A long poll waits only while its caller does, and a timer is set for its deadline.
- * - No long poll misses a wake-up: if it waits while a message is unreserved, its queue is marked as woken.
+ * - No long poll misses a wake-up: if it waits while a message is unreserved, its queue is marked as woken. A rate
+ *   limit that is not exhausted gains tokens without an event, so there a proposed receive may mark it later.
  */
 import type { QueueId } from "@kqueuey/queue";
 import type { Replica } from "../group/replica.ts";
@@ -88,6 +89,7 @@ function checkQueues(
     if (isIdle && state.reserved + state.incoming > 0)
       return `queue ${queue} has reserved or incoming messages, but no command is pending`;
     if (tally.waiting === 0 || woken.has(queue) || paused.isResuming(queue)) continue;
+    if (state.proposed > 0 && machine.jobs.isLimited(queue)) continue;
     const unreserved = machine.receivable(queue) + state.incoming - state.reserved;
     if (unreserved > 0 && !machine.isPaused(queue) && !paused.has(queue))
       return `queue ${queue} has ${unreserved} unreserved messages, but its long polls are not woken`;
