@@ -481,6 +481,18 @@ describe("an open NodeStorage", () => {
     expect(node.names("")).not.toContain("reserve");
   });
 
+  test("a node restarts on a full disk whose last space is in an unfinished segment", () => {
+    const node = new ToyNode(crc32, { limits: { reserveBytes: 8_192 } });
+    node.start();
+    node.append("noop", new Uint8Array(9));
+    node.run(50);
+    node.disk.rename("reserve", "wal/draft", () => undefined);
+    node.disk.run();
+    node.disk.spaceBytes = 0;
+    node.start();
+    expect(node.store.recovered.last.index).toBe(1);
+  });
+
   test("node.meta records that the WAL was used even if the disk is full", () => {
     const node = new ToyNode(crc32, { limits: { reserveBytes: 8_192 } });
     node.start();

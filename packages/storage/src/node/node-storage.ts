@@ -22,7 +22,7 @@ import {
 } from "../io/store-result.ts";
 import { Scrubber, type ScrubStats } from "../repair/scrubber.ts";
 import { LOG_START } from "../wal/group-log.ts";
-import { openWal, quarantineWal } from "../wal/open.ts";
+import { openWal, quarantineWal, withDraftSpace } from "../wal/open.ts";
 import type { RecoveredGroup, Wal, WalConfig, WalFailure, WalStats } from "../wal/types.ts";
 import type { DiskRoom } from "./disk-room.ts";
 import { Eraser, type ErasureContext, type ErasureStats } from "./eraser.ts";
@@ -180,7 +180,8 @@ export function openNodeStorage(
   const ports = { ...hostPorts, disk: new DrainingDisk(hostPorts.disk) };
   const limits = { ...DEFAULT_LIMITS, ...config.limits };
   const reserve = new ReserveFile(ports.disk, limits.reserveBytes);
-  openIdentity({ ...ports, reserve }, config, (identity) => {
+  const startReserve = withDraftSpace(reserve, ports.disk, config.wal);
+  openIdentity({ ...ports, reserve: startReserve }, config, (identity) => {
     if (!identity.ok) {
       done(identity);
       return;

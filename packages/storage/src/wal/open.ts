@@ -4,6 +4,7 @@
  * repeats that write, cuts off a torn tail, and fsyncs the directory. A corrupt WAL is left unmodified.
  */
 import type { DirectoryEntry, Disk, DiskDone, DiskError, FileHandle } from "../io/disk.ts";
+import type { SpaceReserve } from "../io/files.ts";
 import { walConfig } from "./config.ts";
 import { BLOCK_BYTES } from "./format.ts";
 import { type LogEnd, type RecoveryResult, recoverLog } from "./recovery.ts";
@@ -20,6 +21,22 @@ type Step = (done: DiskDone<unknown>) => void;
 
 const COPY_BYTES = 1024 * 1024;
 const ZERO_BLOCK = new Uint8Array(BLOCK_BYTES);
+
+/**
+ * Returns a reserve for the writes that precede the opening of the WAL. It also deletes the unfinished segment of an
+ * earlier process, which may occupy the space of a reserve file that the process had released.
+ */
+export function withDraftSpace(
+  reserve: SpaceReserve,
+  disk: Disk,
+  config: Partial<WalConfig> = {},
+): SpaceReserve {
+  const draft = `${walConfig(config).directory}/${DRAFT_NAME}`;
+  return {
+    release: (done) =>
+      reserve.release((freed) => disk.remove(draft, ({ ok }) => done(freed || ok))),
+  };
+}
 
 /** Opens the WAL in its directory, creating it if necessary. */
 export function openWal(deps: WalDeps, config: Partial<WalConfig>, done: OpenDone): void {
