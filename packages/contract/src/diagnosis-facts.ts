@@ -27,7 +27,7 @@ export interface QueueDiagnosis {
   readonly cause: string;
   readonly facts: string;
   readonly next: string;
-  /** Set if the jobs wait in the normal course of things, so that nobody needs to act. */
+  /** Set if the wait is normal, as under a rate limit, and requires no action. */
   readonly isExpected?: true;
 }
 

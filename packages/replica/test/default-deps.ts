@@ -119,7 +119,7 @@ export function topicFollowUpsDefaults(machine: () => QueueMachine): TopicFollow
   return { node: () => node, machine, nowMs: () => 0 };
 }
 
-/** A leader whose clock stands still and whose courier has delivered nothing. */
+/** Returns the dependencies of a leader with a constant clock and no completed transfers between groups. */
 export function deliveryBarrierDefaults(machine: () => QueueMachine): DeliveryBarrierDeps {
   const node = { metadata: () => undefined };
   const courier = {

@@ -82,7 +82,7 @@ test("the Workers page lists the visible workers as text, and leads to the job t
   await checkLayout(page, "running");
 });
 
-test("the Workers page has a worker's figures per queue, and fits a phone without scrolling", async () => {
+test("the Workers page shows running jobs per queue, and fits a phone without scrolling", async () => {
   for (const queue of ["shop-small", "shop-large"]) await createQueue(queue, 2);
   for (const queue of ["shop-small", "shop-large", "shop-large"]) await start(queue, "web-9");
   const page = await open("/workers");

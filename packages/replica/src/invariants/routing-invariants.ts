@@ -51,7 +51,7 @@ function checkForwarded({ internals }: ForwardedRequests): string | undefined {
   for (const { key, requester, ticket } of internals.forwarded.values()) {
     if (ticket.cancelled) return `a cancelled request of node ${requester.peer} is in progress`;
     if (internals.unsentReplies.has(key))
-      return `node ${requester.peer} will be told to retry a request that is in progress`;
+      return `a request of node ${requester.peer} is both in progress and marked for a retry`;
   }
   return undefined;
 }

@@ -1,4 +1,4 @@
-/** Follows the declared file for `kqueuey dev --watch`. Nobody confirms its changes, so it deletes nothing. */
+/** Applies each edit of the declarations file for `kqueuey dev --watch`. It cannot prompt, so it never deletes data. */
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import type { ClusterClient } from "@kqueuey/client";

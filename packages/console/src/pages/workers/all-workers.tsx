@@ -20,7 +20,7 @@ export function AllWorkers(): ReactNode {
     [after],
   );
   const { value, problem } = usePolling(load, REFRESH_MS);
-  // The list adds up the figures of a worker's queues, so those of each queue come from the queue's own list.
+  // The cluster-wide list has only each worker's totals, so the counts per queue need one request per queue.
   const shared = new Set(value?.workers.flatMap(({ queues }) => (queues.length > 1 ? queues : [])));
   const lists = useWorkerLists([...shared].slice(0, BACKLOGS_EXAMINED_MAX), 2 * REFRESH_MS);
   // The previous page stays visible while the next one loads.

@@ -16,7 +16,7 @@ const COLUMNS = ["Worker", "State", "Host", "Running", "Oldest job", "Recent fai
 
 interface WorkerTableProps {
   readonly workers: readonly QueueWorker[];
-  /** The lists of single queues, which have the figures per queue of the workers that serve several. */
+  /** The worker list of each queue, which supplies the per-queue counts of workers that serve several queues. */
   readonly lists?: WorkerLists;
 }
 

@@ -1,6 +1,6 @@
 /**
- * The column of a page that says who last received each message, in queues with history. It follows the positions in
- * the page's checkpoint unit, as one item for each live message whose receiver differs from that of the previous one.
+ * The page column that records the last receiver of each message, in queues with history. A checkpoint stores it after
+ * the page's messages, as one item for each live message whose receiver differs from that of the previous message.
  *
  *     u16 position · u8 has a receiver · [text worker · u48 wall-clock time]
  */
