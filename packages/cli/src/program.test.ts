@@ -33,12 +33,12 @@ describe("cluster selection", () => {
 
 describe("help", () => {
   it.each([["--version"], ["-v"], ["-V"], ["version"]])("%s prints the version", async (word) => {
-    expect(await setUp().run(word)).toEqual({ code: 0, out: "1.2.0\n", err: "" });
+    expect(await setUp().run(word)).toEqual({ code: 0, out: "1.3.0\n", err: "" });
   });
 
   it("version --json includes the version of Node.js", async () => {
     const { out } = await setUp().run("version", "--json");
-    expect(JSON.parse(out)).toEqual({ version: "1.2.0", node: process.versions.node });
+    expect(JSON.parse(out)).toEqual({ version: "1.3.0", node: process.versions.node });
   });
 
   it("running without arguments prints the short help, and help --all adds the exit codes", async () => {
