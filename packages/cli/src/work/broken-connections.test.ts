@@ -15,13 +15,19 @@ import { OutageMonitor } from "./outage-monitor.ts";
 
 /** Without jitter, the jobs that have crashed together always return together. */
 const RETRY = { initialMs: 1_000, maxMs: 1_000, jitterPercent: 0 };
+const LONG_RETRY = { attempts: 5, retry: { initialMs: 600_000, maxMs: 600_000 } };
 const CRASH_MS = 1_000;
 const ignore = (): void => undefined;
 
 afterEach(() => void vi.restoreAllMocks());
 
 /** Starts a worker. Its application needs `jobMs` for a request, and a body with "poison" crashes it after a second. */
-async function start(attributes: NewQueueAttributes, jobMs: number, maxMessages?: number) {
+async function start(
+  attributes: NewQueueAttributes,
+  jobMs: number,
+  maxMessages?: number,
+  concurrency = 4,
+) {
   const kq = await startTestCluster();
   onTestFinished(() => kq.stop());
   const client = kq.client();
@@ -57,7 +63,7 @@ async function start(attributes: NewQueueAttributes, jobMs: number, maxMessages?
       : batchHandler((all, batch) => handlers.runBatch(application, all, batch), { maxMessages });
   const queue = client.queue("q");
   const worker = queue.work(handle, {
-    concurrency: 4,
+    concurrency,
     stopTimeoutMs: 0,
     onError: ignore,
     ...{ [APPLICATION_CRASHES]: application.crashes },
@@ -78,6 +84,13 @@ describe.each([
   ["single jobs", undefined],
   ["batches", 2],
 ])("with %s", (_, maxMessages) => {
+  test("short neighbours of a crashing job do not wait for the queue's retry delay", async () => {
+    const { kq, queue, worker } = await start(LONG_RETRY, 2_000, maxMessages);
+    await queue.sendBatch(["a", "b", "poison", "c"]);
+    await kq.advance("20s");
+    expect(worker.stats()).toMatchObject({ completed: 3, failed: 1 });
+  });
+
   test.each([1, 2, 3].flatMap((attempts) => [2_000, 20_000].map((jobMs) => [attempts, jobMs])))(
     "a job that crashes the application dies alone (attempts: %d, neighbours of %d ms)",
     async (attempts, jobMs) => {
@@ -132,6 +145,23 @@ test.each([
   crash();
   await kq.advance("21s");
   expect(worker.stats().completed).toBe(4);
+});
+
+test.each([
+  ["a queue without limits", {}],
+  ["a queue with limits", { limit: { inFlight: 30 } }],
+])("after two restarts, all long jobs of %s run again within a minute", async (_, limits) => {
+  const attributes = { ...LONG_RETRY, ...limits };
+  const { kq, queue, worker, requests, crash } = await start(attributes, 600_000, undefined, 30);
+  await queue.sendBatch(Array.from({ length: 30 }, (_job, index) => `job ${index}`));
+  for (let restart = 0; restart < 2; restart++) {
+    await kq.until(() => requests.size === 30);
+    crash();
+  }
+  await kq.advance("8s");
+  expect(requests.size).toBeLessThanOrEqual(2);
+  await kq.advance("55s");
+  expect([requests.size, worker.stats().failed]).toEqual([30, 0]);
 });
 
 test("the breaks after the first are reported as crashes, so another worker learns of them", async () => {

@@ -4,10 +4,13 @@
  * The worker cannot see why a connection broke. It may have been stale, the application may have been restarted, or any
  * of the running jobs may have crashed it. A job's first break therefore uses no attempt. The job returns to the queue,
  * so that its repeat is a new delivery, which obeys the queue's limits, holds and pause. Each repeat gets a new
- * connection to an application that has just passed a probe. If that connection breaks too, the attempt is a crash.
+ * connection to an application that has just passed a probe. If that connection breaks too, the attempt is a crash,
+ * with one exception: the second break uses no attempt if other repeats ran beside the job, because any of them may
+ * have caused it.
  *
- * Until the application responds to it, such a job needs one of the worker's turns, as if it had crashed twice. On its
- * last attempt it is thus a suspect, which runs beside no other job that needs a turn. See the client's suspects.ts.
+ * Until the application responds to it, such a job needs one of the worker's turns, as if it had crashed twice. After
+ * two breaks its turn is staggered, which separates short jobs from the one that crashes the application. On its last
+ * attempt it is a suspect, which runs beside no other job that needs a turn. See the client's suspects.ts.
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import { type Message, Postpone } from "@kqueuey/client";
@@ -43,6 +46,9 @@ export class BrokenConnections {
    * whole, and a job of it that happens to run alone still has its free repeat.
    */
   readonly #breaks = new Map<string, number>();
+  /** The numbers of repeated requests that have started, and that are in flight. */
+  #repeatsStarted = 0;
+  #repeatsInFlight = 0;
   /** The latest probe, unless a connection has broken since it began. */
   #probe: { readonly problem: Promise<string | undefined>; expiresMs: number } | undefined;
 
@@ -58,27 +64,38 @@ export class BrokenConnections {
     if (isRepeat) {
       await this.#checkIsUp();
       post.signal.throwIfAborted();
+      this.#repeatsStarted += 1;
+      this.#repeatsInFlight += 1;
     }
+    const startedAlone = this.#repeatsInFlight === 1;
+    const started = this.#repeatsStarted;
     try {
       const response = await this.#endpoint.post(post, isRepeat ? "fresh" : "pooled");
       for (const id of ids) this.#breaks.delete(id);
       return response;
     } catch (error) {
-      if (!(error instanceof BrokenConnection) || !this.#recordBreak(ids, isRepeat)) throw error;
+      if (!(error instanceof BrokenConnection)) throw error;
+      const ranAlone = startedAlone && started === this.#repeatsStarted;
+      if (!this.#recordBreak(ids, isRepeat, ranAlone)) throw error;
       const [messageId] = ids;
       const subject = ids.length === 1 ? "the job" : `its batch of ${ids.length} jobs`;
       const text = `the connection broke (${error.message}), so ${subject} is repeated without using an attempt`;
       this.#log("repeated", `message ${messageId}: ${text}`, { messageId });
       await this.#checkIsUp();
       throw new Postpone({ delayMs: 0 });
+    } finally {
+      if (isRepeat) this.#repeatsInFlight -= 1;
     }
   }
 
   /** Tells the worker which turn a job needs, if any. */
-  turnOf(message: Pick<Message, "id" | "isLastAttempt">): "shared" | "exclusive" | undefined {
+  turnOf(
+    message: Pick<Message, "id" | "isLastAttempt">,
+  ): "shared" | "staggered" | "exclusive" | undefined {
     const breaks = this.#breaks.get(message.id);
     if (breaks === undefined) return undefined;
-    return breaks >= (message.isLastAttempt === true ? 1 : SUSPECT_BREAKS) ? "exclusive" : "shared";
+    if (breaks >= (message.isLastAttempt === true ? 1 : SUSPECT_BREAKS)) return "exclusive";
+    return breaks >= 2 ? "staggered" : "shared";
   }
 
   /** Tells the worker which failures to report as crashes. */
@@ -92,12 +109,14 @@ export class BrokenConnections {
   }
 
   /** Returns true if the request is repeated without using an attempt. */
-  #recordBreak(ids: readonly string[], isRepeat: boolean): boolean {
+  #recordBreak(ids: readonly string[], isRepeat: boolean, ranAlone: boolean): boolean {
     // The application is usually stopped together with its worker.
     this.#throwIfStopping();
     this.forgetProbe();
     const isFreeBatch = ids.length > 1 && !isRepeat;
-    const isFreeJob = ids.length === 1 && !ids.some((id) => this.#breaks.get(id));
+    const freeBreaks = ranAlone ? 1 : 2;
+    const isFreeJob =
+      ids.length === 1 && ids.every((id) => (this.#breaks.get(id) ?? 0) < freeBreaks);
     for (const id of ids) this.#breaks.set(id, isFreeBatch ? 0 : (this.#breaks.get(id) ?? 0) + 1);
     for (const oldest of this.#breaks.keys()) {
       if (this.#breaks.size <= JOBS_MAX) break;

@@ -10,6 +10,9 @@
  * - No shared turn starts while a suspect is waiting, so that the suspect cannot starve.
  * - A turn lasts until the job's acknowledgement is confirmed, because the next job may kill the process at once.
  * - A job waits for its turn in the queue, where it occupies no handler and where another process can take it.
+ *
+ * `kqueuey work --post` also asks for *staggered* turns. Such a turn is shared, but does not start during the first
+ * seconds of another turn. Short jobs then run one at a time, and long jobs still run together.
  */
 import type { Timers } from "../api/transport.ts";
 import type { DeliveredMessage, TurnKind } from "../consumer/delivered-message.ts";
@@ -24,6 +27,11 @@ const LIMITED_DELAY_MAX_MS = 600_000;
 const SPACING_MS = 20;
 /** A waiting job that is this late is forgotten, because another process has probably taken it. */
 const LATE_MS = 2_000;
+/** A staggered turn starts once the other turns are this old, or once its job has waited for the longest time. */
+const STAGGER_MS = 5_000;
+const STAGGERED_WAIT_MAX_MS = 60_000;
+
+type RequestedTurn = TurnKind | "staggered";
 
 /**
  * An internal interface for `kqueuey work --post`, whose jobs run in another process. That process can crash while
@@ -31,7 +39,7 @@ const LATE_MS = 2_000;
  */
 export interface ApplicationCrashes {
   /** Returns the turn that a job needs because of the crashes that this worker has seen. */
-  turnOf(message: DeliveredMessage): TurnKind | undefined;
+  turnOf(message: DeliveredMessage): RequestedTurn | undefined;
   /** Whether a handler's error means that the application has crashed. */
   isCrash(error: unknown): boolean;
 }
@@ -45,50 +53,75 @@ interface TurnDeps {
   isActive(message: DeliveredMessage): boolean;
 }
 
+interface Holder {
+  readonly worker: TurnDeps;
+  readonly startedMs: number;
+}
+
+interface WaitingJob {
+  readonly turn: RequestedTurn;
+  /** When the job was first postponed, and when it is forgotten. */
+  readonly sinceMs: number;
+  readonly untilMs: number;
+}
+
 /** The turns of one process. */
 class Turns {
-  readonly #holders = new Map<DeliveredMessage, TurnDeps>();
+  readonly #holders = new Map<DeliveredMessage, Holder>();
   /** Whether the holder is a suspect, and when the first of the holders started. Both outlast the turns. */
   #isExclusive = false;
   #startedMs = 0;
   /** The postponed jobs, by message id. */
-  readonly #waiting = new Map<string, { readonly turn: TurnKind; readonly untilMs: number }>();
+  readonly #waiting = new Map<string, WaitingJob>();
 
-  take(message: DeliveredMessage, turn: TurnKind, worker: TurnDeps): number {
+  take(message: DeliveredMessage, turn: RequestedTurn, worker: TurnDeps): number {
     if (this.#holders.has(message)) return 0;
     const nowMs = worker.timers.nowMs();
+    const sinceMs = this.#waiting.get(message.id)?.sinceMs ?? nowMs;
     this.#waiting.delete(message.id);
     this.#forgetEnded(nowMs);
-    if (this.#mustWait(turn)) {
-      const delayMs = Math.ceil(this.#delayMs(nowMs, worker.pacing()) * (0.5 + worker.random()));
-      this.#waiting.set(message.id, { turn, untilMs: nowMs + delayMs + LATE_MS });
+    let delayMs = 0;
+    if (this.#mustWait(turn)) delayMs = this.#delayMs(nowMs - this.#startedMs, worker);
+    else if (turn === "staggered") delayMs = this.#staggerMs(nowMs, sinceMs, worker);
+    if (delayMs > 0) {
+      this.#waiting.set(message.id, { turn, sinceMs, untilMs: nowMs + delayMs + LATE_MS });
       return delayMs;
     }
     if (this.#holders.size === 0) this.#startedMs = nowMs;
     this.#isExclusive = turn === "exclusive";
-    this.#holders.set(message, worker);
+    this.#holders.set(message, { worker, startedMs: nowMs });
     return 0;
   }
 
   #forgetEnded(nowMs: number): void {
-    for (const [message, worker] of this.#holders)
+    for (const [message, { worker }] of this.#holders)
       if (!worker.isActive(message)) this.#holders.delete(message);
     for (const [id, { untilMs }] of this.#waiting) if (untilMs <= nowMs) this.#waiting.delete(id);
   }
 
-  #mustWait(turn: TurnKind): boolean {
+  #mustWait(turn: RequestedTurn): boolean {
     if (turn === "exclusive") return this.#holders.size > 0;
     if (this.#isExclusive && this.#holders.size > 0) return true;
     return [...this.#waiting.values()].some((other) => other.turn === "exclusive");
   }
 
+  /** Returns how long a staggered turn must wait for the youngest of the other turns, or 0. */
+  #staggerMs(nowMs: number, sinceMs: number, worker: TurnDeps): number {
+    const youngest = [...this.#holders.values()].at(-1);
+    const leftMs = Math.ceil(sinceMs + STAGGERED_WAIT_MAX_MS - nowMs);
+    if (youngest === undefined || nowMs - youngest.startedMs >= STAGGER_MS || leftMs <= 0) return 0;
+    return Math.min(leftMs, this.#delayMs(nowMs - youngest.startedMs, worker));
+  }
+
   /** Each redelivery counts against a rate limit, so there all waiting jobs together return only as often as one. */
-  #delayMs(nowMs: number, pacing: Pacing): number {
-    const ms = Math.min(DELAY_MAX_MS, Math.max(DELAY_MIN_MS, (nowMs - this.#startedMs) / 2));
+  #delayMs(turnAgeMs: number, worker: TurnDeps): number {
+    const ms = Math.min(DELAY_MAX_MS, Math.max(DELAY_MIN_MS, turnAgeMs / 2));
     const jobs = this.#waiting.size + 1;
-    return pacing === "limited"
-      ? Math.min(LIMITED_DELAY_MAX_MS, jobs * ms)
-      : Math.max(ms, jobs * SPACING_MS);
+    const meanMs =
+      worker.pacing() === "limited"
+        ? Math.min(LIMITED_DELAY_MAX_MS, jobs * ms)
+        : Math.max(ms, jobs * SPACING_MS);
+    return Math.ceil(meanMs * (0.5 + worker.random()));
   }
 }
 
@@ -96,7 +129,7 @@ class Turns {
 const turnsByProcess = new WeakMap<Timers, Turns>();
 
 /** Gives a job its turn and returns 0, or returns how long the job must be postponed. */
-export function takeTurn(message: DeliveredMessage, turn: TurnKind, worker: TurnDeps): number {
+export function takeTurn(message: DeliveredMessage, turn: RequestedTurn, worker: TurnDeps): number {
   const turns = turnsByProcess.get(worker.timers) ?? new Turns();
   turnsByProcess.set(worker.timers, turns);
   return turns.take(message, turn, worker);
