@@ -1,4 +1,4 @@
-/** Tests lookups of results that overlap with the deletion of their partitioned queue, or with a shutdown. */
+/** Tests lookups of results that overlap with a change or deletion of their partitioned queue, or a shutdown. */
 import { groupId, must, nodeId } from "@kqueuey/base";
 import { queueId, type ResultView } from "@kqueuey/queue";
 import { expect, test } from "vitest";
@@ -51,4 +51,40 @@ test("a wait reports the deletion of a queue that still had the message", () => 
 
 test("a lookup does not begin to wait after its node has ended the long polls", () => {
   expect(lookUp("running", "done", false)).toBe("running");
+});
+
+/** Counts the lookups at a queue's only partition, while group 0 reports five newer lists with the same partition. */
+function countLookups(result: "unknown" | "missing"): number {
+  const harness = new CourierHarness();
+  const queue = queueId(harness.create(1));
+  harness.refreshCatalogue();
+  const id = new Uint8Array(16);
+  const view = harness.group(1).machine.jobs.result(queue, id);
+  const entry = must(harness.catalogueCopy.findQueue("q1"), "the queue");
+  let lookups = 0;
+  const deps: PartitionDeps = {
+    isCutOffFrom: () => false,
+    id: nodeId(1),
+    call: (group, _request, done) => {
+      const placement = entry.placement + Math.min(lookups, 5);
+      if (group === groupId(0)) done({ kind: "found", entry: { ...entry, placement } });
+      else {
+        lookups += 1;
+        done({ kind: "result", result: result === "missing" ? undefined : view });
+      }
+      return 0;
+    },
+    cancel: () => undefined,
+    leaderOf: () => 0,
+    localEntry: () => entry,
+    wake: () => undefined,
+  };
+  const call = new PartitionedCall(deps, () => undefined);
+  findResult(deps, call, { kind: "result", queueId: queue, id, waitMs: 0 }, () => true);
+  expect(call.isEnded).toBe(true);
+  return lookups;
+}
+
+test("a newer list of the same partitions repeats a lookup only if a partition was missing", () => {
+  expect([countLookups("unknown"), countLookups("missing")]).toEqual([1, 6]);
 });

@@ -39,6 +39,8 @@ interface Progress {
   readonly result: ResultView;
   /** Set if the message has ended during the wait. A later deletion of the queue then does not change the result. */
   readonly hasSeenEnd?: boolean;
+  /** Set if a partition of the current list did not exist when it was asked. Its messages may be in any newer one. */
+  readonly hasMissedPartition?: boolean;
 }
 
 /** Whether a message with this status may have become a dead letter, and have returned to a newer partition since. */
@@ -88,6 +90,8 @@ function ask(
       const mayRepeat = isRefused && refused.length < partitions.length;
       if (reply.kind !== "result" && !mayRepeat) failed ??= naming(partition, reply);
       const result = (reply.kind === "result" ? reply.result : undefined) ?? UNKNOWN;
+      if (reply.kind === "result" && reply.result === undefined)
+        known = { ...known, hasMissedPartition: true };
       // The caller must learn that a partition has given up its search.
       if (known.result.status === "unknown" && result.failure !== "") known = { ...known, result };
       if (result.sequence > 0 || result.status !== "unknown") {
@@ -119,14 +123,26 @@ function waitAt(lookup: Lookup, list: PartitionList, partition: Partition): void
   });
 }
 
-/** No further partition in the list knows the message. That is final only if group 0 has no newer list. */
+/**
+ * No further partition in the list knows the message. That is final unless group 0 lists a further partition,
+ * or has any newer list after a partition was missing. A change of partitions creates many other lists, one for each
+ * of its stages, and asking again for each of them would delay the response until the change has ended.
+ */
 function askNewer(lookup: Lookup, known: PartitionList, progress: Progress): void {
   const { call, request } = lookup;
   call.inner.call(METADATA_GROUP, { kind: "locate", queueId: request.queueId }, (reply) => {
     const list = reply.kind === "found" ? listOf(reply.entry) : undefined;
     if (reply.kind !== "found") call.end(reply);
     else if (list === undefined && progress.hasSeenEnd !== true) call.end(NO_QUEUE);
-    else if (list !== undefined && list.placement > known.placement) ask(lookup, list, progress);
+    else if (list !== undefined && mustAskAgain(list, known, progress))
+      ask(lookup, list, { ...progress, hasMissedPartition: false });
     else call.end({ kind: "result", result: progress.result });
   });
+}
+
+function mustAskAgain(list: PartitionList, known: PartitionList, progress: Progress): boolean {
+  if (list.placement <= known.placement) return false;
+  const isKnown = ({ queueId }: Partition): boolean =>
+    known.partitions.some((each) => each.queueId === queueId);
+  return progress.hasMissedPartition === true || !list.partitions.every(isKnown);
 }
