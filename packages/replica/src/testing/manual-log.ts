@@ -63,12 +63,13 @@ export class ManualLog {
   }
 
   /** Receives up to `limit` messages from the queue. */
-  receive(queueId: QueueId, limit: number): GrantedOutcome {
+  receive(queueId: QueueId, limit: number, claimsLastAttempts = false): GrantedOutcome {
     const command = encoded(encodeReceive, {
       requestId: NO_REQUEST_ID,
       queueId,
       limit,
       maxBytes: 1_000_000,
+      claimsLastAttempts,
     });
     const outcome = must(this.write(command)[0], "an outcome");
     if (outcome.kind !== "granted")

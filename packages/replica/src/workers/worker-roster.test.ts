@@ -1,5 +1,13 @@
 /** Tests the roster's counts of batches, its pages and the bounds on its memory. */
-import { encodeTombstone, fencingToken, NO_REQUEST_ID, queueId, sequence } from "@kqueuey/queue";
+import { groupId } from "@kqueuey/base";
+import {
+  encodeTombstone,
+  fencingToken,
+  firstLevelWith,
+  NO_REQUEST_ID,
+  queueId,
+  sequence,
+} from "@kqueuey/queue";
 import { expect, test, vi } from "vitest";
 import { creationOf, encoded, ManualLog, sendOf } from "../testing/manual-log.ts";
 import { GrantTable, LEASES_MAX } from "./grant-table.ts";
@@ -9,7 +17,7 @@ import { ATTEMPTS_MAX, CRASHES_MAX, HOSTS_MAX, WorkerRoster } from "./worker-ros
 const QUEUE = queueId(1);
 
 function startLeader() {
-  const log = new ManualLog();
+  const log = new ManualLog(groupId(0), firstLevelWith("marksWorkerLeases"));
   const clock = { aheadMs: 0 };
   const deps = { machine: () => log.machine, clusterNow: () => log.machine.now + clock.aheadMs };
   const roster = new WorkerRoster(deps);
@@ -17,10 +25,10 @@ function startLeader() {
   roster.start();
   const see = (text: string, queue = QUEUE) =>
     roster.onReport(queue, { text, isName: true }, undefined);
-  const grant = (name: string, count: number): void => {
+  const grant = (name: string, count: number, isWorker = true): void => {
     log.write(sendOf(QUEUE, new Array<string>(count).fill("m")));
     see(name);
-    roster.onGrant(name, log.receive(QUEUE, count));
+    roster.onGrant(name, log.receive(QUEUE, count, isWorker));
   };
   return { log, clock, roster, see, grant, queries: new WorkQueries(roster, deps) };
 }
@@ -56,6 +64,22 @@ test("the lookup of a holder does not visit the leases of other workers", () => 
   expect(isLeased).toHaveBeenCalledTimes(2);
 });
 
+test("a plain receive neither waits for nor occupies a handler of its process", () => {
+  const { log, roster, grant, queries } = startLeader();
+  const report = { host: "a", uptimeMs: 0, concurrency: 1, aborted: 0 };
+  roster.onReport(QUEUE, { text: "a:1", isName: true }, report);
+  grant("a:1", 2, false);
+  grant("a:1", 2);
+  const messages = [1, 2, 3, 4].map((at) => ({
+    messageId: log.machine.leases.messageId(QUEUE, at),
+    sequence: at,
+    failedAtMs: [],
+  }));
+  expect(queries.execute({ kind: "messageWorkers", queueId: QUEUE, messages })).toMatchObject({
+    messages: [false, false, false, true].map((isWaiting) => ({ heldBy: { isWaiting } })),
+  });
+});
+
 test("grants beyond the limit are unknown, and ended leases free their memory", () => {
   const usage = { leases: 0 };
   let isLeased = true;
@@ -64,6 +88,7 @@ test("grants beyond the limit are unknown, and ended leases free their memory", 
     usage,
     () => isLeased,
     () => mayRevive,
+    () => true,
   );
   const sequences = new Array<number>(1_000).fill(1);
   for (let firstToken = 0; firstToken <= LEASES_MAX; firstToken += 1_000)

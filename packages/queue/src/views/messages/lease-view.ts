@@ -1,5 +1,6 @@
 /** The queries from which a leader derives who holds which message. */
 import { checkLease, isRevivable } from "../../apply/leases/settle.ts";
+import { isWorkerLease } from "../../apply/leases/worker-leases.ts";
 import { SETTLED } from "../../format/commands/outcome.ts";
 import { type QueueId, queueId, sequence as toSequence } from "../../format/ids.ts";
 import { messageId } from "../../format/messages/message-id.ts";
@@ -44,6 +45,12 @@ export class LeaseView {
   of(id: QueueId, sequence: number): CurrentLease | undefined {
     const page = this.#core.queues.get(id)?.find(sequence);
     return page && leaseAt(page, sequence - page.firstSequence);
+  }
+
+  /** Whether a message in flight was delivered to a worker, and not to a plain receive. */
+  isHeldByWorker(id: QueueId, sequence: number): boolean {
+    const page = this.#core.queues.get(id)?.find(sequence);
+    return page !== undefined && isWorkerLease(page, sequence - page.firstSequence);
   }
 
   /** Whether a late renewal with this fencing token could still put the message in flight again. */
