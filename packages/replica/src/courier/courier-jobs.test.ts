@@ -49,6 +49,28 @@ describe("the courier with job control", () => {
     expect([harness.contents(source), harness.contents(target)]).toEqual([[], [30, 10, 20]]);
   });
 
+  test("a shipment whose settlement is pending is not delivered again after the next ship was refused", () => {
+    const harness = new CourierHarness();
+    const [source, target, other] = [harness.create(1), harness.create(2), harness.create(2)];
+    harness.refreshCatalogue();
+    followUp(harness, source, target, [10]);
+    harness.run();
+    harness.group(1).commit();
+    harness.run();
+    followUp(harness, source, other, [20]);
+    harness.arrive(must(harness.network[0], "a delivery"), true);
+    harness.run();
+    harness.run();
+    const { proposed } = harness.group(1);
+    expect(proposed).toHaveLength(2);
+    proposed.pop()?.pending.lost();
+    harness.advance(1_000);
+    harness.run();
+    expect(harness.network).toHaveLength(1);
+    harness.settle();
+    expect([harness.contents(target), harness.contents(other)]).toEqual([[10], [20]]);
+  });
+
   test("a follow-up message with a lost body holds back its message group until the body is found", () => {
     const harness = new CourierHarness();
     const [source, target] = [harness.create(1), harness.create(2, { isFifo: true })];

@@ -98,7 +98,6 @@ export interface CourierInternals {
   readonly unansweredSinceMs: ReadonlyMap<GroupId, number>;
   readonly shipsPending: number;
   readonly isRecalling: boolean;
-  readonly hasLostProposal: boolean;
 }
 
 /** The courier of one period of leadership. */
@@ -123,6 +122,8 @@ export class Courier implements LeaderTask {
   readonly #addresses: ShipmentAddresses;
   /** The results for the copies of each shipment whose settlement the next `ship` need not wait for. */
   readonly #settling = new Map<GroupId, LaneResults>();
+  /** The groups whose `settleShipment` is proposed but not applied. They stay busy even if the next `ship` is refused. */
+  readonly #settlementsPending = new Set<GroupId>();
   /** When this leader first sent each shipment that has no results yet. */
   readonly #unansweredSinceMs = new Map<GroupId, number>();
   /** The number of `ship` commands that are proposed but not applied, without those that only have copies. */
@@ -178,7 +179,6 @@ export class Courier implements LeaderTask {
       unansweredSinceMs: this.#unansweredSinceMs,
       shipsPending: this.#shipsPending,
       isRecalling: this.#isRecalling,
-      hasLostProposal: this.#pausedUntilMs > 0,
     };
   }
 
@@ -359,8 +359,8 @@ export class Courier implements LeaderTask {
     const runs = messages.length === 0 ? expected : [];
     const fromQueues = runs.reduce((sum, { count }) => sum + count, messages.length);
     const options = { turn: number, statusOf, copiesMax: SHIPMENT_ITEMS_MAX - fromQueues };
-    const copies =
-      ofTopics && this.#subscriptions.plan(group, ofTopics, options, this.#settling.get(group));
+    const settling = this.#settling.get(group);
+    const copies = ofTopics && this.#subscriptions.plan(group, ofTopics, options, settling);
     this.#recall("discarded", [...discarded, ...(copies?.discarded ?? [])]);
     const count = fromQueues + (copies?.count ?? 0);
     if (count === 0) return;
@@ -376,7 +376,9 @@ export class Courier implements LeaderTask {
       if (fromQueues > 0) this.#shipsPending -= 1;
       // The runs may have found no message, and other lanes may have waited for this `ship`.
       if (runs.length > 0) this.#nextPollMs = 0;
-      this.#busy.delete(group);
+      if (settling !== undefined && this.#settlementsPending.has(group))
+        this.#settling.set(group, settling);
+      else this.#busy.delete(group);
       if (copies !== undefined) this.#subscriptions.onShipEnded(group);
     });
   }
@@ -475,7 +477,9 @@ export class Courier implements LeaderTask {
     }
     const writer = new ByteWriter();
     encodeSettleShipment(writer, { group, number, results });
+    this.#settlementsPending.add(group);
     this.#propose(writer.take(), results.length, () => {
+      this.#settlementsPending.delete(group);
       // If the next `ship` has been proposed meanwhile, the group stays busy.
       if (!overlapsNext || this.#settling.delete(group)) this.#busy.delete(group);
     });

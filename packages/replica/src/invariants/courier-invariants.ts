@@ -21,9 +21,6 @@ export function checkCourier({ machine }: Replica, leadership: Leadership): stri
     const awaited = expectedBytes === 0 ? describeAwaitedCommand(steps) : "expected messages";
     if (awaited !== undefined) return `the courier waits for ${awaited}, but no command is pending`;
   }
-  // If a `ship` is lost while the settlement before it is pending, the courier delivers the old shipment again, and
-  // that delivery may outlast the shipment.
-  if (steps.hasLostProposal) return undefined;
   const { inFlight } = machine.transfers;
   if (steps.shipsPending > steps.busy.size)
     return `${steps.shipsPending} ship commands are pending for ${steps.busy.size} busy groups`;
