@@ -27,12 +27,12 @@ export interface NodeConfig {
    * Lets a new or restarted cluster elect its leaders as soon as all its members are running. The simulator leaves this
    * off, so that its recorded plans keep their timing.
    */
-  readonly electsEarly?: boolean;
+  readonly electsEarly: boolean;
   /**
    * Lets the node continue without a data replica that cannot apply an entry or load its checkpoint. Only the real
    * server sets it, so that such a bug still fails a simulation or a test.
    */
-  readonly containsFaults?: boolean;
+  readonly containsFaults: boolean;
   readonly raft: Partial<Omit<RaftConfig, "id">>;
   readonly limits: ReplicaLimits;
   /** The settings of placement. */

@@ -540,7 +540,7 @@ export class NodeEngine {
       backups: this.backups,
       diskSpace: this.#peers.statuses.diskSpace,
       events: this.#events,
-      electsEarly: this.#config.electsEarly === true,
+      electsEarly: this.#config.electsEarly,
       groupReporter: this.#peers.groupReporter,
       health: this.health,
       idle: this.#idle,

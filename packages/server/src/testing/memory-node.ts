@@ -31,6 +31,8 @@ export function testEngineConfig(
     clusterId: new Uint8Array(16),
     initialMembers: Array.from({ length: count }, (_, at) => nodeId(at + 1)),
     bootstrap: true,
+    electsEarly: false,
+    containsFaults: false,
     raft: {},
     limits: {
       waitingPollsMax: 20_000,

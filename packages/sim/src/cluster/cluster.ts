@@ -417,6 +417,8 @@ export class SimCluster {
         addresses: this.#initialMembers.map((each) => ({ id: each, address: `sim://${each}` })),
       }),
       bootstrap: options.bootstrap ?? false,
+      electsEarly: false,
+      containsFaults: false,
       raft: options.pooling ?? {},
       limits: {
         waitingPollsMax: 10_000,

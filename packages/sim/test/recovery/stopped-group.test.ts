@@ -35,7 +35,7 @@ class Scenario extends TopicCluster {
   readonly bystander: QueueId = this.create("bystander", { group: this.others[1] });
 
   constructor(containsFaults = true) {
-    super({}, { limits: LIMITS, ...(containsFaults && { containsFaults }) });
+    super({}, { limits: LIMITS, containsFaults });
     this.call(this.node, sendOf(this.orders, 100 * KIB), this.group);
     this.checkpoint(this.group);
     this.call(this.node, sendOf(this.orders), this.group);
