@@ -50,13 +50,15 @@ test("a send warns about data whose JSON has none of its content", async () => {
 });
 
 // A process emits each warning only once, so this test precedes the one that expects the warning.
-test("the index that forEach passes to a handler's send causes no warning", async () => {
+test("the index or key that forEach passes to a handler's send causes no warning", async () => {
   const { mails, warnings } = await setUp();
   await mails.send("first");
   const worker = mails.work(({ text }, { send }) => {
-    if (text === "first") ["a", "b"].forEach(js(send.bind(undefined, "mails")));
+    if (text !== "first") return;
+    for (const items of [["a"], new Set(["b"]), new Map([["key", "c"]])])
+      items.forEach(js(send.bind(undefined, "mails")));
   });
-  await expect.poll(() => worker.stats().completed).toBe(3);
+  await expect.poll(() => worker.stats().completed).toBe(4);
   await worker.stop();
   expect(warnings).toEqual([]);
 });

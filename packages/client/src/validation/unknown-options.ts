@@ -50,7 +50,8 @@ export function warnNotStored(owner: string, given: object, known: object): void
 
 /** Warns about a third argument of a handler's `send`, which has only two, unless `forEach` has passed it. */
 export function warnExtraArgument(extra: unknown, list: unknown): void {
-  if (withoutIndex(extra, list) === undefined) return;
+  const isFromForEach = Array.isArray(list) || list instanceof Map || list instanceof Set;
+  if (extra === undefined || isFromForEach) return;
   warnOnce(
     "the third argument of a handler's send was not stored",
     () => "put data and options into the message, as in send(queue, { data, delayMs })",
