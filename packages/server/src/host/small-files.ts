@@ -13,6 +13,11 @@ export function readSmallBinaryFile(path: string): Uint8Array | undefined {
   return fs.existsSync(path) ? fs.readFileSync(path) : undefined;
 }
 
+/** Returns true if the file exists, even if this user cannot read it. */
+export function hasFile(path: string): boolean {
+  return fs.existsSync(path);
+}
+
 /** Replaces the file atomically, creating its directory if needed. The file is durable when this returns. */
 export function writeSmallFile(path: string, text: string): void {
   fs.mkdirSync(dirname(path), { recursive: true });

@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { formatAddress } from "../config/parse.ts";
 import type { ServerConfig } from "../config/spec.ts";
 import { configInvalid } from "../config/startup-errors.ts";
-import { readSmallFile } from "../host/small-files.ts";
+import { hasFile } from "../host/small-files.ts";
 import { isTlsStart } from "../host/tls-start.ts";
 import { decodeHello, HELLO_BYTES } from "../transport/handshake.ts";
 
@@ -19,9 +19,9 @@ const LISTEN_MS = 750;
 /** The server name is near the start of a TLS handshake, so a longer first message is not read to its end. */
 const FIRST_MESSAGE_BYTES_MAX = 4_096;
 
-/** Returns true if the directory already belongs to a node of some cluster. */
+/** Returns true if the directory already belongs to a node. The engine reports an identity that it cannot read. */
 export function hasIdentity(directory: string): boolean {
-  return readSmallFile(join(directory, "node.meta")) !== undefined;
+  return hasFile(join(directory, "node.meta"));
 }
 
 /** Tells the operator what to do about a node at an address where a cluster expects its member `id`. */
