@@ -3,7 +3,7 @@ import { writeFileSync } from "node:fs";
 import { join, relative, resolve } from "node:path";
 import { ROOT } from "../bootstrap.mjs";
 import { exitWithUsageError, readFlags } from "../flags.ts";
-import { checksumsOf } from "./checksums.ts";
+import { checksumsOf, earlierChecksums } from "./checksums.ts";
 import { VERSION } from "./manifest.ts";
 import { HOST_PLATFORM, PLATFORMS } from "./node-runtime.ts";
 import { buildInto } from "./output-folder.ts";
@@ -42,7 +42,12 @@ async function main(): Promise<void> {
   const problem = values.dirty ? undefined : uncommittedChanges();
   if (problem !== undefined) throw new Error(problem);
   const folder = resolve(values.to ?? join(ROOT, "release"));
-  const paths = await buildInto(folder, (scratch) => buildRelease(targets, scratch, values.image));
+  const paths = await buildInto(folder, async (scratch) => {
+    const files = await buildRelease(targets, scratch, values.image);
+    const checksums = checksumsOf(scratch, files) + earlierChecksums(folder, files);
+    writeFileSync(join(scratch, "SHA256SUMS"), checksums);
+    return [...files, "SHA256SUMS"];
+  });
   for (const path of paths) console.log(relative("", path));
 }
 
@@ -70,9 +75,7 @@ async function buildRelease(
   }
   const sbom = `kqueuey-${VERSION}.cdx.json`;
   writeFileSync(join(folder, sbom), sbomOf(artefacts));
-  const files = [...artefacts.map(({ file }) => file), sbom];
-  writeFileSync(join(folder, "SHA256SUMS"), checksumsOf(folder, files));
-  return [...files, "SHA256SUMS"];
+  return [...artefacts.map(({ file }) => file), sbom];
 }
 
 await main().catch((error: unknown) => {

@@ -1,5 +1,5 @@
 /** Tests the outputs of `npm run release` and `npm run pack`. The tests in ../install cover the npm packages. */
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
@@ -81,6 +81,16 @@ test("with --image, the chart package defaults to that repository, and SHA256SUM
   expect(await helmOutput("template", chart)).toContain(`image: "${image}:${VERSION}"`);
   expect(await helmOutput("show", "values", chart)).not.toContain("No image is published");
   expect(readFileSync(join(folder, "SHA256SUMS"), "utf8")).toContain(checksumsOf(folder, [chart]));
+});
+
+test("SHA256SUMS keeps the files of earlier builds that are still in the folder", async () => {
+  for (const name of ["kept.tgz", "deleted.tgz", SBOM]) writeFileSync(join(folder, name), name);
+  writeFileSync(join(folder, "SHA256SUMS"), checksumsOf(folder, readdirSync(folder)));
+  rmSync(join(folder, "deleted.tgz"));
+  expect(await build("scripts/release/main.ts", "chart")).toMatchObject({ ok: true });
+  expect(readFileSync(join(folder, "SHA256SUMS"), "utf8")).toBe(
+    checksumsOf(folder, [`kqueuey-chart-${VERSION}.tgz`, SBOM, "kept.tgz"]),
+  );
 });
 
 test("an unknown release target is refused before anything is built", async () => {
