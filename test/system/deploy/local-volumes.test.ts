@@ -110,6 +110,42 @@ test("an upgrade schedules the pods that 1.2.0 has left pending, and later upgra
   expect(await release.spread()).toBe("preferred");
 });
 
+test("a stranded pod beside two running ones is repaired by an upgrade with OnDelete", async ({
+  skip,
+}) => {
+  const release = await openRelease("running", skip);
+  await release.addMachines("a");
+  await release.deploy(await release.earlierChart());
+  expect(await release.places()).toBe("a a a");
+  await release.addMachines("b");
+  await release.deletePods("--field-selector=metadata.name=orders-1");
+  expect(await release.places()).toBe(`a a ${PENDING}`);
+  const patch = JSON.stringify({ status: { conditions: [{ type: "Ready", status: "True" }] } });
+  for (const pod of ["orders-0", "orders-2"])
+    await release.kubectl("patch", "pod", pod, "--subresource=status", `--patch=${patch}`);
+
+  await expect(release.deploy(CHART, "--set=updateStrategy=RollingUpdate")).rejects.toThrow(
+    "upgrade with updateStrategy: OnDelete, and delete them",
+  );
+  expect(await release.deploy(CHART)).toContain(RELAXED);
+  await release.deletePods("--field-selector=metadata.name=orders-1");
+  expect(await release.places()).toBe("a a a");
+});
+
+test("a release that is installed over the claims of 1.2.0 returns to its volumes", async ({
+  skip,
+}) => {
+  const release = await openRelease("again", skip);
+  await release.addMachines("a");
+  await release.deploy(await release.earlierChart());
+  expect(await release.places()).toBe("a a a");
+  await release.uninstall();
+  await release.deletePods();
+  await release.addMachines("b");
+  await release.deploy(CHART);
+  expect(await release.places()).toBe("a a a");
+});
+
 /** Returns the commands that operate on the release `orders` in the namespace `pool`. */
 async function openRelease(pool: string, skip: TestContext["skip"]) {
   const helm = join(requireTool(TOOLS.helm, skip), "env", "bin", "helm");
@@ -140,6 +176,14 @@ async function openRelease(pool: string, skip: TestContext["skip"]) {
       if (!ok) throw new Error(output);
       await until(async () => isReconciled(await statefulSet()), { what: "the controller" });
       return output;
+    },
+    uninstall: async (): Promise<void> => {
+      const { ok, output } = await cluster.run(helm, [
+        "uninstall",
+        "orders",
+        `--namespace=${pool}`,
+      ]);
+      if (!ok) throw new Error(output);
     },
     earlierChart: async (): Promise<string> => {
       const { commit } = releaseOf("1.2.0");
