@@ -175,7 +175,7 @@ jobs:
   # Every other publishing job depends on this one, and is skipped with it.
   publish-image:
     if: github.event_name == 'push' && github.ref_type == 'tag'
-    needs: [test, gate, compose, long-tests, build]
+    needs: [test, windows, gate, compose, long-tests, build]
     runs-on: ubuntu-24.04
     timeout-minutes: 30
     environment: release
