@@ -38,21 +38,14 @@ export class GrantTable {
   readonly #usage: { leases: number };
   readonly #isLeased: LeaseTest;
   readonly #mayRevive: LeaseTest;
-  readonly #needsHandler: LeaseTest;
   #grants: Grant[] = [];
   #addsUntilSweep = SWEEP_GRANTS_MIN;
 
   /** All tables of a Raft group share `usage`. */
-  constructor(
-    usage: { leases: number },
-    isLeased: LeaseTest,
-    mayRevive: LeaseTest,
-    needsHandler: LeaseTest,
-  ) {
+  constructor(usage: { leases: number }, isLeased: LeaseTest, mayRevive: LeaseTest) {
     this.#usage = usage;
     this.#isLeased = isLeased;
     this.#mayRevive = mayRevive;
-    this.#needsHandler = needsHandler;
   }
 
   /** Records a grant whose tokens are not in the table, unless the memory is used up. */
@@ -118,8 +111,7 @@ export class GrantTable {
 
   /**
    * Visits the current leases. Where no renewal says whether a job has started, a worker is assumed to fill its free
-   * handlers in the order of delivery. A job that was waiting may have started once another job has ended. The
-   * messages of a plain receive need no handler, even if their process also has a worker.
+   * handlers in the order of delivery. A job that was waiting may have started once another job has ended.
    * `only` restricts the visit to the leases of some processes.
    */
   forEachLease(
@@ -137,9 +129,8 @@ export class GrantTable {
         const renewal = grant.renewals?.[at];
         const isKnown =
           renewal && (!renewal.isWaiting || renewal.atMs > (worker?.outcomes.endedAtMs ?? 0));
-        const needsHandler = process !== undefined && this.#needsHandler(sequence, firstToken + at);
-        const isWaiting = isKnown ? renewal.isWaiting : needsHandler && running >= handlers;
-        if (needsHandler && !isWaiting) running += 1;
+        const isWaiting = isKnown ? renewal.isWaiting : running >= handlers;
+        if (!isWaiting) running += 1;
         visit(grant, at, isWaiting);
       });
       started.set(process, running);

@@ -202,7 +202,10 @@ export class WorkQueries {
       if (lease === undefined || leases.messageId(queue, sequence) !== messageId)
         return { heldBy: undefined, failedOn };
       const grant = grants.find(lease.token);
-      const isWaiting = waiting.has(lease.token);
+      // The message of a plain receive needs no handler, even if its process also has a worker.
+      const isReported = grant?.renewals?.[lease.token - grant.firstToken]?.isWaiting === true;
+      const isWaiting =
+        waiting.has(lease.token) && (isReported || leases.isHeldByWorker(queue, sequence));
       const startMs =
         grant && !isWaiting ? startOf(grant, lease.token - grant.firstToken) : lease.grantedAtMs;
       const worker = grant?.worker?.name ?? (lease.worker || undefined);

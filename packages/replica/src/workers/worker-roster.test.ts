@@ -64,19 +64,19 @@ test("the lookup of a holder does not visit the leases of other workers", () => 
   expect(isLeased).toHaveBeenCalledTimes(2);
 });
 
-test("a plain receive neither waits for nor occupies a handler of its process", () => {
+test("the messages of a plain receive do not wait for a handler of their process", () => {
   const { log, roster, grant, queries } = startLeader();
   const report = { host: "a", uptimeMs: 0, concurrency: 1, aborted: 0 };
   roster.onReport(QUEUE, { text: "a:1", isName: true }, report);
-  grant("a:1", 2, false);
   grant("a:1", 2);
+  grant("a:1", 2, false);
   const messages = [1, 2, 3, 4].map((at) => ({
     messageId: log.machine.leases.messageId(QUEUE, at),
     sequence: at,
     failedAtMs: [],
   }));
   expect(queries.execute({ kind: "messageWorkers", queueId: QUEUE, messages })).toMatchObject({
-    messages: [false, false, false, true].map((isWaiting) => ({ heldBy: { isWaiting } })),
+    messages: [false, true, false, false].map((isWaiting) => ({ heldBy: { isWaiting } })),
   });
 });
 
@@ -88,7 +88,6 @@ test("grants beyond the limit are unknown, and ended leases free their memory", 
     usage,
     () => isLeased,
     () => mayRevive,
-    () => true,
   );
   const sequences = new Array<number>(1_000).fill(1);
   for (let firstToken = 0; firstToken <= LEASES_MAX; firstToken += 1_000)

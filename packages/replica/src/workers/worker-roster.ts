@@ -209,7 +209,6 @@ export class WorkerRoster implements LeaseObserver {
       this.#usage,
       (sequence, token) => machine.isLeased(queue, sequence, token),
       (sequence, token) => machine.leases.mayRevive(queue, sequence, token),
-      (sequence) => machine.leases.isHeldByWorker(queue, sequence),
     );
     const inherited = machine.leases.list(queue).filter(({ token }) => token < tokenEnd);
     for (const lease of inherited) {
