@@ -66,6 +66,7 @@ and used the release's name as the id. `helm template` cannot look anything up, 
 {{- /* The annotation is immutable, so only the pod template shows that an upgrade has relaxed the spread. */ -}}
 {{- /* A release that is installed over remaining claims has no template, and its volumes may share a machine. */ -}}
 {{- $isRelaxed := not (contains "DoNotSchedule" (toJson (dig "spec" "topologySpreadConstraints" list $pod))) -}}
+{{- if dig "metadata" "deletionTimestamp" "" $pod }}{{ $isRelaxed = true }}{{ end -}}
 {{- $spread := dig "metadata" "annotations" "kqueuey/host-spread" "preferred" $claim -}}
 {{- $_ := set $result "hostSpread" (ternary "preferred" $spread $isRelaxed) -}}
 {{- toYaml $result -}}
