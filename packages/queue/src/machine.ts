@@ -119,6 +119,11 @@ export class QueueMachine extends MachineQueries {
     core.units.begin(mode === "full" ? core.allUnits() : undefined, this.#header, core.rules);
   }
 
+  /** True from `beginCheckpoint` until `endCheckpoint`. */
+  get isCheckpointing(): boolean {
+    return this.#core.units.running;
+  }
+
   /** Returns about `bytesMax` bytes of the checkpoint's next units. Entries may be applied between calls. */
   nextCheckpointUnits(bytesMax: number): CheckpointPart {
     return this.#core.units.next(bytesMax);

@@ -44,7 +44,7 @@ export class SnapshotInvariants {
   }
 
   #checkInstallation(snapshots: SnapshotInternals): string | undefined {
-    const { applier, store } = snapshots.deps;
+    const { applier } = snapshots.deps;
     const { transfer } = snapshots.incoming;
     const before = this.#installation;
     this.#installation = undefined;
@@ -57,8 +57,8 @@ export class SnapshotInvariants {
     if (!applier.isInstalling) return "applying continues while a snapshot is being installed";
     if (snapshots.isRefounding) return "a snapshot replaces the state of a refounded replica";
     const { machine } = applier;
-    const { appliedIndex } = machine;
-    const isCheckpointing = store.stats().checkpointRunning;
+    // The store's own flag is also set while it rewrites only its entry map, which frees space for the installation.
+    const { appliedIndex, isCheckpointing } = machine;
     this.#installation = { transfer, machine, appliedIndex, isCheckpointing };
     if (before?.transfer !== transfer) return undefined;
     if (before.machine === machine && before.appliedIndex !== appliedIndex)
