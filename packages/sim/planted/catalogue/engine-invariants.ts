@@ -1,4 +1,5 @@
-/** Planted bugs that corrupt the private state of the engine, one for each subject of its invariant checks. */
+/** Planted bugs that corrupt the private state of the engine, at least one for each subject of its invariant checks. */
+import type { Plan } from "../../src/plan.ts";
 import type { PlantedBug } from "../bug.ts";
 import {
   faultFree,
@@ -81,10 +82,29 @@ export const ENGINE_INVARIANT_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["engine-invariants"],
-    plan: (plan) =>
-      withFaults(withSmallFiles(faultFree(plan)), { ...PACE, everyMs: 3_000 }, (atMs) => [
-        { kind: "crash", atMs, victim: 1, power: false, effect: 0, durationMs: 2_500 },
-      ]),
+    plan: withSnapshots,
+    seedsMax: 10,
+  },
+  {
+    name: "checkpoint-during-a-snapshot-installation",
+    promise: "no checkpoint begins while a snapshot is being installed",
+    patches: [
+      {
+        file: "replica/src/group/replica-snapshots.ts",
+        find: "if (!this.#deps.applier.isInstalling && this.#checkpoints.isDue(nowMs))",
+        replace:
+          "if (this.#deps.applier.isInstalling) (this.installingSinceMs ??= nowMs) < nowMs && this.#checkpoints.checkpoint(this.#maintenanceContext());\nelse if (this.#checkpoints.isDue(nowMs))",
+      },
+    ],
+    caughtBy: ["engine-invariants"],
+    plan: withSnapshots,
     seedsMax: 10,
   },
 ];
+
+/** Keeps a node down for so long that it needs a snapshot. */
+function withSnapshots(plan: Plan): Plan {
+  return withFaults(withSmallFiles(faultFree(plan)), { ...PACE, everyMs: 3_000 }, (atMs) => [
+    { kind: "crash", atMs, victim: 1, power: false, effect: 0, durationMs: 2_500 },
+  ]);
+}
