@@ -61,6 +61,20 @@ describe("WAL corruption", () => {
     });
   });
 
+  test("a copy of an earlier write group is corruption if a later one exists, and otherwise the end", () => {
+    for (const [at, expected] of [
+      [2, "damaged"],
+      [4, "open"],
+    ] as const) {
+      const { fixture, bytes, groups } = fourGroups();
+      const [, second = 0, third = 0] = groups;
+      bytes.copyWithin(at * BLOCK_BYTES, second, third);
+      const opened = fixture.open();
+      expect(opened.kind).toBe(expected);
+      if (opened.kind === "open") expect(opened.recovered.groups.get(GROUP)?.last.index).toBe(3);
+    }
+  });
+
   test("a missing or misplaced first-in-segment (head) flag on a write group is corruption", () => {
     for (const at of [0, 2]) {
       const { fixture, bytes, groups } = fourGroups();

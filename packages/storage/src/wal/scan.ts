@@ -145,6 +145,7 @@ class GroupScan {
   readonly #visit: (group: ScannedGroup) => void;
   readonly #done: (result: ScanResult) => void;
   #salt: SegmentSalt | undefined;
+  #lastNumber = 0;
   #window: Uint8Array = new Uint8Array(0);
   #windowAt = 0;
   #phase: Phase = { kind: "header" };
@@ -249,6 +250,9 @@ class GroupScan {
     if (this.#position === 0) this.#salt = header.salt;
     const salt = must(this.#salt, "the first write group set the salt");
     if (!sameSalt(header.salt, salt)) return this.#end("a write group with the wrong salt");
+    // A misdirected write may have left a copy in the unused space, which the WAL has reached since.
+    if (header.number <= this.#lastNumber) return this.#end("a copy of an earlier write group");
+    this.#lastNumber = header.number;
     this.#proveLast(header.number);
     this.#phase = { kind: "directory", header };
     if (header.segmentBytes !== this.#segment.bytes) {
