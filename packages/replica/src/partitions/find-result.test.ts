@@ -6,6 +6,7 @@ import { CourierHarness } from "../../test/courier-harness.ts";
 import type { EngineReply } from "../api/engine-request.ts";
 import { findResult } from "./find-result.ts";
 import { type PartitionDeps, PartitionedCall } from "./partitioned-call.ts";
+import { ReportedDuplicates } from "./reported-duplicates.ts";
 
 type Status = ResultView["status"];
 
@@ -19,6 +20,7 @@ function lookUp(now: Status, later: Status | undefined, mayWait = true): string 
   const deps: PartitionDeps = {
     isCutOffFrom: () => false,
     id: nodeId(1),
+    duplicates: new ReportedDuplicates(),
     call: (group, request, done) => {
       const status = request.kind === "result" && request.waitMs > 0 ? later : now;
       if (group === groupId(0)) done({ kind: "found", entry: undefined });
@@ -65,6 +67,7 @@ function countLookups(result: "unknown" | "missing"): number {
   const deps: PartitionDeps = {
     isCutOffFrom: () => false,
     id: nodeId(1),
+    duplicates: new ReportedDuplicates(),
     call: (group, _request, done) => {
       const placement = entry.placement + Math.min(lookups, 5);
       if (group === groupId(0)) done({ kind: "found", entry: { ...entry, placement } });

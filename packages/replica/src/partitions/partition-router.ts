@@ -28,6 +28,7 @@ import { describePartitions } from "./describe.ts";
 import { findResult } from "./find-result.ts";
 import { type PartitionDeps, PartitionedCall } from "./partitioned-call.ts";
 import { Poll, PollLine } from "./poll-line.ts";
+import { ReportedDuplicates } from "./reported-duplicates.ts";
 import { SlotChange } from "./slot-change.ts";
 import { SplitSend } from "./split-send.ts";
 import { StandardSend } from "./standard-send.ts";
@@ -68,6 +69,7 @@ export function createPartitionRouter(
     { timeoutMs, pollsMax, waitingMax: limits.waitingPollsMax, budgets },
     {
       id: config.id,
+      duplicates: new ReportedDuplicates(),
       // A call that waited at a failed leader of group 0 would also keep its caller from the other partitions.
       call: (group, request, done) => node.call(group, request, done),
       cancel: (handle) => node.cancel(handle),

@@ -4,6 +4,7 @@ import { describeUnavailablePartition } from "@kqueuey/contract";
 import type { CatalogueEntry, Partition, QueueId, RejectionReason } from "@kqueuey/queue";
 import type { EngineReply, RequestHandle, TracedRequest } from "../api/engine-request.ts";
 import { failure } from "../api/engine-request.ts";
+import type { ReportedDuplicates } from "./reported-duplicates.ts";
 
 /** What the routing of partitioned queues needs from its node. */
 export interface PartitionDeps {
@@ -17,6 +18,7 @@ export interface PartitionDeps {
   isCutOffFrom(group: GroupId): boolean;
   /** Looks a queue up in this node's copy of group 0, which may be stale. */
   localEntry(queueId: QueueId): CatalogueEntry | undefined;
+  readonly duplicates: ReportedDuplicates;
   /** Asks for another engine run. */
   wake(): void;
 }

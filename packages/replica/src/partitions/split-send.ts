@@ -96,7 +96,8 @@ export class SplitSend {
   #offer(list: PartitionList): void {
     const messages = this.#results.filter((result) => result !== undefined);
     if (messages.length === this.#parts.length) {
-      this.#call.end({ kind: "sentEach", messages });
+      const restored = this.#deps.duplicates.restore(this.#request.command, messages);
+      this.#call.end({ kind: "sentEach", messages: restored });
       return;
     }
     const next = list.partitions.find(({ generation }) => generation > this.#passed);
@@ -215,6 +216,9 @@ export class SplitSend {
 
   /** A rejection promises that nothing was stored, which does not hold if another partition has stored its part. */
   #fail(reply: EngineReply): void {
+    const { duplicates } = this.#deps;
+    const { command } = this.#request;
+    duplicates.record(command, duplicates.restore(command, this.#results));
     const isPartial = this.#results.some((result) => result !== undefined);
     const why = isPartial ? reasonOfRejection(reply) : undefined;
     if (why === undefined) {
