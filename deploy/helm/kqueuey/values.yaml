@@ -66,7 +66,7 @@ terminationGracePeriodSeconds: 30
 # With `preferred`, the default, pods share a machine if no other has room. With `required`, they are spread evenly over
 # the eligible machines, and a pod stays pending if that is impossible, as when local volumes tie two pods to one
 # machine. If this is unset, a release that was installed with `required`, the default of 1.2.0, keeps it unless an
-# upgrade finds two pods on one machine, or the release is uninstalled and installed again.
+# upgrade finds two pods on one machine. A release of 1.2.0 also loses it when it is uninstalled and installed again.
 hostSpread: ""
 # Spreads the pods where possible, so that the loss of one zone or machine does not cause a quorum loss.
 topologyKeys: [topology.kubernetes.io/zone, kubernetes.io/hostname]

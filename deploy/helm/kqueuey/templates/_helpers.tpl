@@ -64,9 +64,11 @@ and used the release's name as the id. `helm template` cannot look anything up, 
 {{- $_ := set $result "clusterId" (dig "metadata" "annotations" "kqueuey/cluster-id" $defaultId $claim) -}}
 {{- $_ := set $result "initialNodes" (dig "metadata" "annotations" "kqueuey/nodes" $initialNodes $claim | int) -}}
 {{- /* The annotation is immutable, so only the pod template shows that an upgrade has relaxed the spread. */ -}}
-{{- /* A release that is installed over remaining claims has no template, and its volumes may share a machine. */ -}}
 {{- $isRelaxed := not (contains "DoNotSchedule" (toJson (dig "spec" "topologySpreadConstraints" list $pod))) -}}
-{{- if dig "metadata" "deletionTimestamp" "" $pod }}{{ $isRelaxed = true }}{{ end -}}
+{{- /* After an uninstallation, nothing shows whether volumes share a machine, so only a chosen spread is kept. */ -}}
+{{- if or (not $pod) (dig "metadata" "deletionTimestamp" "" $pod) -}}
+{{- $isRelaxed = not (dig "metadata" "annotations" "kqueuey/host-spread-chosen" "" $claim) -}}
+{{- end -}}
 {{- $spread := dig "metadata" "annotations" "kqueuey/host-spread" "preferred" $claim -}}
 {{- $_ := set $result "hostSpread" (ternary "preferred" $spread $isRelaxed) -}}
 {{- toYaml $result -}}

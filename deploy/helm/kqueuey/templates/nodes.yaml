@@ -118,6 +118,9 @@ spec:
         annotations:
           kqueuey/cluster-id: {{ $settings.KQUEUEY_CLUSTER_ID | default $installed.clusterId | quote }}
           kqueuey/host-spread: {{ include "kqueuey.hostSpread" . }}
+          {{- if .Values.hostSpread }}
+          kqueuey/host-spread-chosen: "true"
+          {{- end }}
           kqueuey/nodes: {{ $installed.initialNodes | quote }}
         {{- end }}
       spec:
