@@ -114,12 +114,13 @@ function settingsOf(description: unknown): unknown[] {
   return ["attributes", "createdAtMs", "pausedAtMs"].map((field) => at(description, field));
 }
 
-/** Removes the remaining time of leases, and adds the defaults of the fields that release 1.1.0 lacks. */
+/** Removes the remaining time of leases, and adds the defaults of the fields that earlier releases lack. */
 function normalize(response: unknown, ignored: readonly string[]): object {
   return {
     requiresClaims: false,
     suspects: [],
     crashedTwice: [],
+    hasShortLeases: false,
     ...withoutFields(response, ["leaseRemainingMs", ...ignored]),
   };
 }
