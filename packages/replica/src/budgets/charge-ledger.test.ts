@@ -83,3 +83,20 @@ test.each(STAGES.flatMap((stage) => ["steps down", "crashes"].map((event) => ({ 
     expect(own.isEmpty).toBe(true);
   },
 );
+
+test.each([
+  { withinShareMs: 1_000, cause: LAST },
+  { withinShareMs: 3_000, cause: undefined },
+])(
+  "a queue that exceeds its share again after $withinShareMs ms restricts its sources only if their charges are recent",
+  ({ withinShareMs, cause }) => {
+    const pipeline = new Pipeline(MIDDLE);
+    pipeline.backlogBytes = 0;
+    pipeline.pass(withinShareMs);
+    expect(pipeline.own.isEmpty).toBe(true);
+    pipeline.backlogBytes = 1_000;
+    pipeline.leaders.get(LAST)?.review(LAST);
+    pipeline.pass(200);
+    expect(pipeline.own.causeOf(FIRST)).toBe(cause);
+  },
+);

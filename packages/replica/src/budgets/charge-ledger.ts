@@ -6,8 +6,9 @@
  * source. A source whose charge exceeds a small part of the share is *overcharged*, and refuses sends too. Messages for
  * an overcharged queue are charged in turn, so the refusal reaches the start of a pipeline of any length.
  *
- * Every charge has an oversized queue as its *cause*, and ends when that queue is within its share. The queues of a
- * cycle therefore cannot keep each other overcharged.
+ * Every charge has an oversized queue as its *cause*, and has no effect while that queue is within its share. The queues
+ * of a cycle therefore cannot keep each other overcharged. The amount is kept a little longer, because the share rises
+ * and falls with every reclaimed segment, and a pipeline would otherwise get a new allowance for each stage every time.
  *
  * A new leader adopts the restrictions of its queues. A shortage itself causes leadership transfers, and if each of
  * them released the sources, a pipeline would use up the room of all other queues.
@@ -25,6 +26,8 @@ import type { LeaderTask } from "../proposals/leader-task.ts";
 const REVIEW_EVERY_MS = 100;
 /** The part of the share that a source may be charged. It leaves most of what is free to the other queues. */
 const CHARGE_MAX = 1 / 32;
+/** How long a charge is kept after its target has ceased to be restricted. */
+const CHARGE_KEPT_MS = 2_000;
 
 /** The resource that a {@link ChargeLedger} accounts for, and its other collaborators. */
 export interface ChargeLedgerDeps {
@@ -46,6 +49,8 @@ export interface ChargeLedgerDeps {
 interface Charge {
   bytes: number;
   cause: number;
+  /** When the charge is forgotten. It is undefined while the target is restricted. */
+  untilMs?: number | undefined;
 }
 
 /** The oversized queues and the charges of one period of leadership. */
@@ -77,7 +82,7 @@ export class ChargeLedger implements LeaderTask {
     if (this.#own.oversized.size + this.#charges.size === 0 || nowMs < this.#nextReviewMs) return;
     this.#nextReviewMs = nowMs + REVIEW_EVERY_MS;
     for (const queue of this.#own.oversized.keys()) this.review(queue);
-    for (const [source, charges] of this.#charges) this.#reviewCharges(source, charges);
+    for (const [source, charges] of this.#charges) this.#reviewCharges(source, charges, nowMs);
   }
 
   stop(): void {
@@ -147,11 +152,12 @@ export class ChargeLedger implements LeaderTask {
     if (this.#isExcessive(charge)) this.#record(this.#own.overcharged, source, cause);
   }
 
-  #reviewCharges(source: number, charges: Map<number, Charge>): void {
+  #reviewCharges(source: number, charges: Map<number, Charge>, nowMs: number): void {
     for (const [target, charge] of charges) {
       const cause = this.#causeAt(target);
-      if (cause === undefined) charges.delete(target);
-      else charge.cause = cause;
+      charge.cause = cause ?? charge.cause;
+      charge.untilMs = cause === undefined ? (charge.untilMs ?? nowMs + CHARGE_KEPT_MS) : undefined;
+      if (nowMs >= (charge.untilMs ?? Infinity)) charges.delete(target);
     }
     if (charges.size === 0) this.#charges.delete(source);
     const excessive = [...charges.values()].find((charge) => this.#isExcessive(charge));
