@@ -19,6 +19,8 @@ export class ReplicaScheduler {
   /** When the idle replicas are ticked next, unless one has an earlier deadline. */
   #idleTickMs = 0;
   #tickedAtMs = 0;
+  /** True while the output of `tickRaft` may be unprocessed. Quiescence can end between that tick and the run. */
+  #hasTickedRaft = false;
   #wallAheadMs = 0;
 
   constructor(replicas: ReadonlyMap<unknown, Replica>) {
@@ -51,6 +53,7 @@ export class ReplicaScheduler {
 
   /** Fires the timers that a quiescent node needs between its ticks: those of Raft, and the ends of long polls. */
   tickRaft(nowMs: MonotonicMs, wallMs: WallTimeMs): void {
+    this.#hasTickedRaft = true;
     for (const replica of this.#replicas.values()) {
       if (replica.waitingPolls > 0) replica.tick(nowMs, wallMs);
       else replica.raft.tick(nowMs);
@@ -60,6 +63,8 @@ export class ReplicaScheduler {
   /** Processes the replicas' pending work. Returns true if more work remains. */
   run(nowMs: MonotonicMs, wallMs: WallTimeMs, isQuiescent: boolean): boolean {
     if (isQuiescent && !this.hasTicked) return this.#runQuiescent(nowMs, wallMs);
+    const hasRunTimers = this.hasTicked || this.#hasTickedRaft;
+    this.#hasTickedRaft = false;
     for (const replica of this.#replicas.values()) {
       const { schedule } = replica;
       if (nowMs >= schedule.dueMs) {
@@ -67,7 +72,7 @@ export class ReplicaScheduler {
         else replica.recordInput();
       }
       // The node's timers call Raft directly, for example to transfer leadership.
-      const isDue = schedule.hasInput || (this.hasTicked && wasRaftCalled(replica));
+      const isDue = schedule.hasInput || (hasRunTimers && wasRaftCalled(replica));
       if (isDue && replica.run(nowMs, wallMs)) replica.recordInput();
     }
     this.hasTicked = false;
@@ -91,6 +96,7 @@ export class ReplicaScheduler {
       else if (replica.schedule.hasInput && replica.run(nowMs, wallMs)) more = true;
       more ||= isBusy(replica, nowMs);
     }
+    this.#hasTickedRaft = false;
     return more;
   }
 
