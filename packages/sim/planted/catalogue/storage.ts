@@ -229,6 +229,11 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         find: 'if (!sameSalt(header.salt, salt)) return this.#end("a write group with the wrong salt");',
         replace: "if (salt === undefined) return undefined;",
       },
+      {
+        file: "storage/src/wal/scan.ts",
+        find: 'if (header.number <= this.#lastNumber) return this.#end("a copy of an earlier write group");',
+        replace: "",
+      },
     ],
     caughtBy: ["log-matching", "run"],
     plan: (plan) =>
