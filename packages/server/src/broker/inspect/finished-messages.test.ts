@@ -41,6 +41,25 @@ test("a worker without a name is identified by its access key and address, for c
   expect(hidden.text).toMatch(/^gone/);
 });
 
+test("an attempt from before a retry of the dead letter is not attributed to the last worker", async () => {
+  const bench = new JobBench();
+  await bench.createWithDeadLetters(HISTORY);
+  const id = await bench.sendOne("q", "job");
+  await bench.release("q", await bench.receiveOne("q"), { failure: "broken" });
+  bench.settle();
+  await bench.retry("q", id);
+  bench.settle();
+  const caller = { ...context(), principal: "mailer", from: "192.0.2.7" };
+  const { messages } = await bench.run((broker) =>
+    broker.receive(caller, "q", { maxMessages: 1, visibilityTimeoutMs: 600_000 }),
+  );
+  await bench.acknowledge("q", messages);
+  bench.failOver("q");
+  const { record } = await bench.explain("q", id);
+  expect(record?.finished?.worker).toBe("mailer@192.0.2.7");
+  expect(record?.job?.attempts.map(({ worker }) => worker)).toEqual([undefined]);
+});
+
 test("a dead letter has its truncated stack trace in both queues", async () => {
   const bench = new JobBench();
   await bench.createWithDeadLetters(HISTORY);

@@ -168,9 +168,12 @@ export class FinishedMessages {
     const { bytes: secret } = this.#calls.secret.get();
     const publish = excerpt?.publish;
     const { worker } = record;
-    const attempts = (job?.attempts ?? []).map((attempt) =>
-      attempt.number === receiveCount && worker !== "" ? { ...attempt, worker } : attempt,
-    );
+    // The record names the worker of the last delivery. A redrive starts the numbers of the attempts again.
+    const attempts = (job?.attempts ?? []).map((attempt, at, all) => {
+      const isLast = at === all.length - 1 && attempt.number === receiveCount;
+      const isOwn = isLast && attempt.failedAtMs >= record.firstReceivedMs;
+      return isOwn && worker !== "" ? { ...attempt, worker } : attempt;
+    });
     const texts = { slot: job?.slot || undefined, progress: job?.progress || undefined };
     return {
       messageId: messageId(secret, originQueue, originSequence),
