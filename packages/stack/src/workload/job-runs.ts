@@ -26,6 +26,9 @@ export function startRuns<M extends Received>(
     const { id, attempt = 0, fencingToken: token } = message;
     const run: Run = { job, call, attempt, token, batchSize: messages.length, ...holder };
     ports.log?.(`${run.worker} starts job ${job.number}: call ${call}, attempt ${attempt}`);
+    // A failure that an aborted batch has marked may be due to the abort, so it must use no attempt.
+    const previous = job.runs.at(-1);
+    if (previous?.wasAborted?.() === true) previous.end = "aborted";
     job.runs.push(run);
     ledger.identify(job, id);
     findings.add("deliveries");

@@ -77,6 +77,7 @@ export function startManagedWorker(
       if (run.end === "done")
         marks.setResult(message, produceOutputs(context, run, marks.job(message)));
       else if (run.end !== "skipped") marks.fail(message, errorOf(context, run));
+      if (run.end === "failed" && messages.length > 1) run.wasAborted = () => marks.signal.aborted;
     }
   };
   const batchOptions = { maxMessages: 8, maxWaitMs: plan.seed % 2 === 0 ? 0 : 50 };
