@@ -6,9 +6,9 @@
  * source. A source whose charge exceeds a small part of the share is *overcharged*, and refuses sends too. Messages for
  * an overcharged queue are charged in turn, so the refusal reaches the start of a pipeline of any length.
  *
- * Every charge has an oversized queue as its *cause*, and has no effect while that queue is within its share. The queues
- * of a cycle therefore cannot keep each other overcharged. The amount is kept a little longer, because the share rises
- * and falls with every reclaimed segment, and a pipeline would otherwise get a new allowance for each stage every time.
+ * Every charge has an oversized queue as its *cause*, and has no effect while that queue is within its share. The
+ * queues of a cycle therefore cannot keep each other overcharged. The amount is kept a little longer, because the share
+ * rises and falls with every reclaimed segment, and each rise would otherwise give every stage a new allowance.
  *
  * A new leader adopts the restrictions of its queues. A shortage itself causes leadership transfers, and if each of
  * them released the sources, a pipeline would use up the room of all other queues.

@@ -25,7 +25,7 @@ export interface Run {
   end?: RunEnd;
   /** Set if the worker had aborted the handler for a lost lease. It cannot know whether that caused a failure. */
   hadLostLease?: boolean;
-  /** Whether the batch of a failed run was aborted. It is asked later, because a handler may have to ignore its signal. */
+  /** Whether the batch of a failed run was aborted. It is asked later, so that a handler can ignore its signal. */
   wasAborted?: () => boolean;
   /** Set if the run's batch has failed. Its work then continues until this signal is aborted. */
   leftoverWork?: { readonly aborted: boolean };
