@@ -27,8 +27,9 @@ const LIMITED_DELAY_MAX_MS = 600_000;
 const SPACING_MS = 20;
 /** A waiting job that is this late is forgotten, because another process has probably taken it. */
 const LATE_MS = 2_000;
-/** A staggered turn starts once the other turns are this old, or once its job has waited for the longest time. */
+/** A staggered turn starts once the other turns have run for this long. */
 const STAGGER_MS = 5_000;
+/** A staggered turn no longer waits for the other turns once its job has waited for this long. */
 const STAGGERED_WAIT_MAX_MS = 60_000;
 
 type RequestedTurn = TurnKind | "staggered";

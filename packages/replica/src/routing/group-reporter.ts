@@ -59,6 +59,11 @@ export class GroupReporter {
     this.#lag = new MetadataLag({
       id: deps.id,
       appliedIndex: () => deps.metadata()?.machine.appliedIndex ?? 0,
+      recoveredIndex: () => {
+        const replica = deps.metadata();
+        if (replica === undefined) return Number.POSITIVE_INFINITY;
+        return Math.min(replica.recoveredIndex, replica.raft.lastIndex);
+      },
       isServing: () => deps.metadata()?.isServing === true,
       voters: () => {
         const members = deps.metadata()?.raft.membership.membership.members ?? [];

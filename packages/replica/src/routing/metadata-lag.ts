@@ -19,6 +19,8 @@ const ENTRIES_MAX = 64;
 export interface MetadataLagDeps {
   readonly id: NodeId;
   appliedIndex(): number;
+  /** Returns the last index that the log had when the node started and that no leader has discarded since. */
+  recoveredIndex(): number;
   voters(): readonly NodeId[];
   /** Returns true if this node leads group 0 and has applied the entries of all earlier terms. */
   isServing(): boolean;
@@ -48,6 +50,7 @@ export class MetadataLag {
   #echoes: Set<NodeId> | undefined = new Set();
   #probe = 1;
   #wasConfirmed = false;
+  #hasAppliedRecoveredLog = false;
   #heardAtMs = 0;
 
   constructor(deps: MetadataLagDeps) {
@@ -76,6 +79,9 @@ export class MetadataLag {
     if (this.#echoes !== undefined && this.#hasQuorum(this.#echoes)) this.#confirm(nowMs);
     if (this.#echoes !== undefined) return false;
     const applied = this.#deps.appliedIndex();
+    // The commit index is stored lazily, so the node may have applied more before it restarted than any peer reports.
+    this.#hasAppliedRecoveredLog ||= applied >= this.#deps.recoveredIndex();
+    if (!this.#hasAppliedRecoveredLog) return false;
     while ((this.#targets[0]?.index ?? Number.POSITIVE_INFINITY) <= applied) this.#targets.shift();
     return nowMs - (this.#targets[0]?.sinceMs ?? nowMs) < METADATA_LAG_MS_MAX;
   }

@@ -63,6 +63,7 @@ export function notCaughtUpError(): KQueueyError {
  * Creates the check for whether a starting node has caught up. The check fixes a target Raft log index once, and passes
  * when the node has applied the log up to that index. A leader's target is the end of its own log. A follower waits
  * until it has a status report from the leader, and then takes the highest applied index that any healthy peer reports.
+ * It must also apply the log that it has recovered, because a new leader may report less than the node had applied.
  * Once the node has a layout, the engine's own check suffices, which does not need a leader of group 0.
  */
 export function createCatchUpCheck(
@@ -84,7 +85,8 @@ export function createCatchUpCheck(
         target = Math.max(...others.map((node) => node.applied));
       }
     }
-    hasReachedTarget = target !== undefined && applied >= target;
+    const recovered = Math.min(replica.recoveredIndex, lastIndex);
+    hasReachedTarget = target !== undefined && applied >= Math.max(target, recovered);
     return hasReachedTarget;
   };
 }

@@ -160,6 +160,43 @@ describe("the metadata lag check", () => {
     expect(call(sendOf(QUEUE))).toMatchObject(BEHIND);
   });
 
+  test("a restarted leader refuses calls until it has again applied a change that only it knew to be committed", () => {
+    const { cluster, group, changeMetadata } = start();
+    const leader = must(cluster.leaderNode, "a leader");
+    const applied = (): number => leader.engine.replica(GROUP)?.machine.appliedIndex ?? 0;
+    const before = applied();
+    cluster.delivers = ({ from }) => from !== leader || applied() === before;
+    changeMetadata();
+    const changed = applied();
+    leader.kill();
+    cluster.delivers = (frame) => !isMetadataTraffic(frame);
+    leader.start();
+    cluster.pass(1_000);
+    expect(applied()).toBeLessThan(changed);
+    expect(cluster.call(leader, sendOf(QUEUE), group)).toMatchObject(BEHIND);
+    cluster.delivers = () => true;
+    expect(cluster.pass(10_000, () => leader.engine.isMetadataCurrent)).toBe(true);
+    expect(applied()).toBeGreaterThanOrEqual(changed);
+  });
+
+  test("a restarted leader serves calls after its successor has discarded its uncommitted entries", () => {
+    const { cluster } = start();
+    const leader = must(cluster.leaderNode, "a leader");
+    const lastIndex = (): number => leader.engine.replica(GROUP)?.raft.lastIndex ?? 0;
+    cluster.delivers = ({ from }) => from !== leader;
+    for (const name of ["one", "two", "three", "four", "five"]) {
+      leader.engine.call(GROUP, createOf(QUEUE, name), () => {});
+      cluster.pass(20);
+    }
+    const uncommitted = lastIndex();
+    leader.kill();
+    cluster.delivers = () => true;
+    expect(cluster.pass(10_000, () => cluster.leaderNode !== undefined)).toBe(true);
+    leader.start();
+    expect(cluster.pass(10_000, () => leader.engine.isMetadataCurrent)).toBe(true);
+    expect(lastIndex()).toBeLessThan(uncommitted);
+  });
+
   test("the nodes serve again after all of them were paused or restarted", () => {
     const { cluster, call } = start();
     const { nodes } = cluster;
