@@ -185,6 +185,21 @@ export const DATA_GROUP_BUGS: readonly PlantedBug[] = [
     seedsMax: 3,
   },
   {
+    name: "serve-before-applying-the-recovered-log",
+    promise: "a restarted node catches up before it serves",
+    patches: [
+      {
+        file: "replica/src/routing/metadata-lag.ts",
+        find: "if (!this.#hasAppliedRecoveredLog) return false;",
+        replace: "",
+      },
+    ],
+    caughtBy: ["scenario"],
+    plan: withDataGroups,
+    scenario: "outdated-metadata",
+    seedsMax: 6,
+  },
+  {
     name: "no-clock-without-a-replica",
     promise: "no consumer receives an expired lease",
     patches: [
