@@ -11,7 +11,7 @@ import { freePort } from "../../test/free-port.ts";
 import { loadConfig } from "../config/load.ts";
 import type { ServerConfig } from "../config/spec.ts";
 import { encodeHello, PEER_PROTOCOL_VERSION } from "../transport/handshake.ts";
-import { beginFoundingCheck } from "./founding-check.ts";
+import { beginFoundingCheck, hasIdentity } from "./founding-check.ts";
 
 const host = "127.0.0.1";
 
@@ -68,4 +68,13 @@ test("a peer that dials while the event loop is blocked is noticed, although the
   execFileSync(process.execPath, ["-e", dial]);
   vi.runAllTimers();
   await expect(check.complete()).rejects.toThrow("run kqueuey cluster replace 4");
+});
+
+test("a node.meta that cannot be read still counts as an identity", () => {
+  const directory = fs.mkdtempSync(path.join(os.tmpdir(), "kqueuey-identity-"));
+  onTestFinished(() => fs.rmSync(directory, { recursive: true }));
+  expect(hasIdentity(directory)).toBe(false);
+  // Permissions do not stop root, but no user can read a directory as a file.
+  fs.mkdirSync(path.join(directory, "node.meta"));
+  expect(hasIdentity(directory)).toBe(true);
 });
