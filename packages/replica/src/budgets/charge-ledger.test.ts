@@ -17,6 +17,7 @@ class Pipeline {
   readonly peer = new RestrictedQueues();
   readonly leaders = new Map<QueueId, ChargeLedger>();
   backlogBytes = 1_000;
+  shareBytes = 100;
   isPeerUp = true;
   readonly #logs = new Map(STAGES.map((id) => [id, new ManualLog(groupId(id), LEVEL_MAX)]));
   #nowMs = 0;
@@ -38,7 +39,7 @@ class Pipeline {
       machine: () => must(this.#logs.get(id), "a log").machine,
       metadata: () => undefined,
       isShort: () => true,
-      shareBytes: () => 100,
+      shareBytes: () => this.shareBytes,
       heldBytes: (queue) => (queue === LAST ? this.backlogBytes : 0),
       isLocal: (queue) => queue === LAST && id === LAST,
       costOf: (flow) => flow.bodyBytes,
@@ -85,16 +86,18 @@ test.each(STAGES.flatMap((stage) => ["steps down", "crashes"].map((event) => ({ 
 );
 
 test.each([
-  { withinShareMs: 1_000, cause: LAST },
-  { withinShareMs: 3_000, cause: undefined },
+  { withinShareMs: 1_000, backlogBytes: 1_000, cause: LAST },
+  { withinShareMs: 1_000, backlogBytes: 999, cause: undefined },
+  { withinShareMs: 3_000, backlogBytes: 1_000, cause: undefined },
 ])(
-  "a queue that exceeds its share again after $withinShareMs ms restricts its sources only if their charges are recent",
-  ({ withinShareMs, cause }) => {
+  "a queue that exceeds its share again after $withinShareMs ms with $backlogBytes bytes restricts its sources only if it has not shrunk and their charges are recent",
+  ({ withinShareMs, backlogBytes, cause }) => {
     const pipeline = new Pipeline(MIDDLE);
-    pipeline.backlogBytes = 0;
+    pipeline.shareBytes = 1_000;
+    pipeline.backlogBytes = backlogBytes;
     pipeline.pass(withinShareMs);
     expect(pipeline.own.isEmpty).toBe(true);
-    pipeline.backlogBytes = 1_000;
+    pipeline.shareBytes = 100;
     pipeline.leaders.get(LAST)?.review(LAST);
     pipeline.pass(200);
     expect(pipeline.own.causeOf(FIRST)).toBe(cause);

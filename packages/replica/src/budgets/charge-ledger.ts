@@ -8,7 +8,8 @@
  *
  * Every charge has an oversized queue as its *cause*, and has no effect while that queue is within its share. The
  * queues of a cycle therefore cannot keep each other overcharged. The amount is kept a little longer, because the share
- * rises and falls with every reclaimed segment, and each rise would otherwise give every stage a new allowance.
+ * rises and falls with every reclaimed segment, and each rise would otherwise give every stage a new allowance. It is
+ * not kept if the cause has shrunk, so a slow source accumulates no charge while workers hold the cause near its share.
  *
  * A new leader adopts the restrictions of its queues. A shortage itself causes leadership transfers, and if each of
  * them released the sources, a pipeline would use up the room of all other queues.
@@ -26,7 +27,7 @@ import type { LeaderTask } from "../proposals/leader-task.ts";
 const REVIEW_EVERY_MS = 100;
 /** The part of the share that a source may be charged. It leaves most of what is free to the other queues. */
 const CHARGE_MAX = 1 / 32;
-/** How long a charge is kept after its target has ceased to be restricted. */
+/** How long a charge is kept after its target has ceased to be restricted, unless its cause shrinks. */
 const CHARGE_KEPT_MS = 2_000;
 
 /** The resource that a {@link ChargeLedger} accounts for, and its other collaborators. */
@@ -51,6 +52,8 @@ interface Charge {
   cause: number;
   /** When the charge is forgotten. It is undefined while the target is restricted. */
   untilMs?: number | undefined;
+  /** The most that the cause has held on this node at a review. */
+  peakBytes?: number;
 }
 
 /** The oversized queues and the charges of one period of leadership. */
@@ -147,7 +150,9 @@ export class ChargeLedger implements LeaderTask {
     const cause = this.#causeAt(target);
     if (cause === undefined || cause === source || target === source) return;
     const charges = this.#charges.get(source) ?? new Map<number, Charge>();
-    const charge = { bytes: (charges.get(target)?.bytes ?? 0) + this.#deps.costOf(flow), cause };
+    const charge = charges.get(target) ?? { bytes: 0, cause };
+    charge.bytes += this.#deps.costOf(flow);
+    charge.cause = cause;
     this.#charges.set(source, charges.set(target, charge));
     if (this.#isExcessive(charge)) this.#record(this.#own.overcharged, source, cause);
   }
@@ -157,7 +162,11 @@ export class ChargeLedger implements LeaderTask {
       const cause = this.#causeAt(target);
       charge.cause = cause ?? charge.cause;
       charge.untilMs = cause === undefined ? (charge.untilMs ?? nowMs + CHARGE_KEPT_MS) : undefined;
-      if (nowMs >= (charge.untilMs ?? Infinity)) charges.delete(target);
+      // A cause of which this node holds nothing may have shrunk too.
+      const heldBytes = this.#deps.heldBytes(charge.cause);
+      charge.peakBytes = Math.max(charge.peakBytes ?? 1, heldBytes);
+      if (charge.untilMs === undefined) continue;
+      if (nowMs >= charge.untilMs || heldBytes < charge.peakBytes) charges.delete(target);
     }
     if (charges.size === 0) this.#charges.delete(source);
     const excessive = [...charges.values()].find((charge) => this.#isExcessive(charge));
