@@ -40,6 +40,7 @@ export class AdmissionBench {
   role: SoftState = { role: "leader", leader: nodeId(1), term: term(1) };
   isReady = true;
   isFull = false;
+  canHandOver = false;
   /** The room of every node, while space is low. Full disks have none unless this is set. */
   room: DiskRoom | undefined;
   readonly space: DiskSpace = new DiskSpace({

@@ -102,6 +102,15 @@ describe("a leader", () => {
     },
   );
 
+  test.each([
+    ["both peers have space", [peer(2), peer(3)], [1], true],
+    ["one peer is full", [peer(2), peer(3)], [1, 3], false],
+    ["one peer is unresponsive", [peer(2), peer(3, SILENT)], [1], false],
+    ["it is alone", [], [1], false],
+  ])("a full leader can hand over only to a quorum with space: %s", (_title, peers, full, can) => {
+    expect(new Bench(peers, full).disks.canHandOver).toBe(can);
+  });
+
   test("a leader reads the Raft status at most once per tick, and not at all if no disk is full", () => {
     const statusCalls = (full: readonly number[]): number => {
       const bench = new Bench([peer(2), peer(3)], full);

@@ -68,6 +68,12 @@ export class FullDiskPolicy {
     return this.#space.fullPeers.size === 0 || this.#majorityHadSpace || this.#majorityHasSpace();
   }
 
+  /** On the leader, true if the other voters that have space are a quorum, so that one of them can take over. */
+  get canHandOver(): boolean {
+    const { withSpace, needed } = this.#otherVoters();
+    return withSpace.length >= needed;
+  }
+
   /** On the leader, the room that a quorum of the active voters has. A minority of small disks does not lower it. */
   get quorumRoom(): DiskRoom {
     this.#rooms ??= this.#measureRooms();

@@ -78,3 +78,16 @@ test("at most 1,024 acknowledgements wait, and a step-down redirects them", () =
   bench.requests.loseAll(nodeId(2));
   expect(waiting.at(-1)?.replies).toEqual([{ kind: "not-leader", leader: 2 }]);
 });
+
+test.each([
+  { canHandOver: true, code: "THROTTLED" },
+  { canHandOver: false, code: "STORAGE_FULL" },
+])(
+  "a full leader refuses a send with $code if the other voters' ability to take over is $canHandOver",
+  ({ canHandOver, code }) => {
+    const bench = new AdmissionBench();
+    bench.isFull = true;
+    bench.canHandOver = canHandOver;
+    expect(bench.immediateReply({ kind: "command", command: sendOf(QUEUE, ["x"]) })).toBe(code);
+  },
+);

@@ -49,7 +49,7 @@ const NO_ROOM_FOR_OUTPUTS = failure(
   "STORAGE_FULL",
   "the disks have no room yet for the follow-up messages or the result: keep the lease and repeat this call, while workers drain the target queues",
 );
-/** The error for a command that may fit once the commands in flight have been written. */
+/** The error for a command that may fit once the commands in flight have been written, or under another leader. */
 export const DISKS_BUSY: Failure = failure(
   "THROTTLED",
   "the cluster's disks are almost full: retry shortly",
@@ -69,7 +69,10 @@ export interface StoringCommand {
 /** The collaborators of {@link DiskGuard}. */
 export interface DiskGuardDeps {
   readonly space: DiskSpace;
-  readonly disks: Pick<FullDiskPolicy, "acceptsSends" | "quorumRoom" | "leaderRoom">;
+  readonly disks: Pick<
+    FullDiskPolicy,
+    "acceptsSends" | "canHandOver" | "quorumRoom" | "leaderRoom"
+  >;
   machine(): QueueMachine;
   /** Returns this node's copy of group 0. */
   metadata(): QueueMachine | undefined;
@@ -115,7 +118,8 @@ export class DiskGuard {
       return this.#checkCompletion(storing, disk.measureCompletion(id, command));
     if (kind === "deliver") return this.#checkDelivery(command, disk.targetsOfDelivery(command));
     if (storing.isTransfer) return this.#checkDelivery(command, [id]);
-    if (this.#isFullForSends) return DISKS_FULL;
+    // A full leader is about to transfer leadership if the other voters have space, so the cluster is not full.
+    if (this.#isFullForSends) return this.#deps.disks.canHandOver ? DISKS_BUSY : DISKS_FULL;
     return id === 0 ? undefined : this.#checkShare(storing);
   }
 
