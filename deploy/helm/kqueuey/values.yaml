@@ -67,6 +67,7 @@ terminationGracePeriodSeconds: 30
 # the eligible machines, and a pod stays pending if that is impossible, as when local volumes tie two pods to one
 # machine. If this is unset, a release that was installed with `required`, the default of 1.2.0, keeps it unless an
 # upgrade finds two pods on one machine. A release of 1.2.0 also loses it when it is uninstalled and installed again.
+# Otherwise a reinstallation uses the value of the first installation, so set this explicitly if you have changed it.
 hostSpread: ""
 # Spreads the pods where possible, so that the loss of one zone or machine does not cause a quorum loss.
 topologyKeys: [topology.kubernetes.io/zone, kubernetes.io/hostname]
