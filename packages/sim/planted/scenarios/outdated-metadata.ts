@@ -56,7 +56,7 @@ function restartLeader(cluster: SimCluster): readonly Violation[] {
   world.runUntil(() => applied() > before, LIMIT_MS);
   const changed = applied();
   const heals = ids.map((id) => network.isolateInGroup(GROUP, id, ids));
-  cluster.crash(leader, "kill");
+  cluster.crash(leader, "process");
   cluster.start(leader);
   world.runFor(LAG_MS);
   const isOutdated = serves(cluster, leader) && applied() < changed;
