@@ -68,6 +68,7 @@ export class LeaseRules {
       return this.#acknowledge(message, at);
     this.#rules.touched.add(queue);
     message.job = { ...job, endsAs: "tombstoned" };
+    message.acknowledgedAt = at.index;
     return "ok";
   }
 

@@ -113,6 +113,8 @@ export interface Message {
   isRegranted: boolean;
   /** The index of the purge that cancelled the message while it was running. */
   purgedAt?: number;
+  /** The index at which an earlier delivery acknowledged the message, which then kept only its current lease. */
+  acknowledgedAt?: number;
   /** Whether the current delay follows an expired lease, which can then still be revived. */
   isBackingOff?: boolean;
   fate: Fate | undefined;

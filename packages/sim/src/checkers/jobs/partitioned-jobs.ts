@@ -41,9 +41,14 @@ function* checkStoredOnce(queues: readonly JobQueue[]): Iterable<string> {
 }
 
 function* checkSlotChanges(
-  { model, snapshots, log }: JobQueue,
+  { model, snapshots, log, records }: JobQueue,
   calls: readonly Call[],
 ): Iterable<string> {
+  // An acknowledged message can stay in its slot until a later lease ends, and the model demands that it is "gone".
+  const isAcknowledged = (sequence: number, index: number): boolean =>
+    records.some(
+      (each) => each.sequence === sequence && (each.acknowledgedAt ?? Infinity) <= index,
+    );
   for (const { invoked, completed } of calls) {
     const { operation, repeats } = invoked;
     if (operation.kind !== "job" || operation.queue !== model.name || repeats !== undefined)
@@ -57,7 +62,11 @@ function* checkSlotChanges(
       .filter(({ index }) => log.timeOf(index) <= completed.atMs);
     if (
       first >= 0 &&
-      during.every(({ messages }) => messages.some(({ job }) => job?.slot === slot))
+      during.every(({ index, messages }) =>
+        messages.some(
+          ({ job, sequence }) => job?.slot === slot && !isAcknowledged(sequence, index),
+        ),
+      )
     )
       yield `call ${invoked.call} did not find slot ${slot}, which was in partition ${model.id} throughout`;
   }
