@@ -101,7 +101,12 @@ export class CorruptibleCluster {
   sendUntilFull(): number {
     for (let accepted = 0; ; accepted++) {
       const command = sendOf([`more-${accepted}`], QUEUE);
-      const reply = this.#try({ kind: "command", command });
+      let reply = this.#try({ kind: "command", command });
+      if (reply?.kind === "failed" && reply.code === "THROTTLED") {
+        // A full leader expects to hand over until the next status of its peers says that they are full too.
+        this.cluster.world.runFor(1_000);
+        reply = this.#try({ kind: "command", command });
+      }
       if (reply?.kind === "failed" && reply.code === "STORAGE_FULL") return accepted;
       if (reply?.kind !== "outcome") throw new Error(`the send failed: ${JSON.stringify(reply)}`);
     }
