@@ -22,7 +22,7 @@ import type { Guard, RequestCredentials } from "../http/guard.ts";
 import type { OnRefusal } from "../observe/recent-refusals.ts";
 import type { AuditLog } from "./audit/audit-log.ts";
 import type { Authorizer } from "./authorizer.ts";
-import { type CatchUpGate, notCaughtUpError } from "./catch-up-gate.ts";
+import { type CatchUpGate, notCaughtUpError, shareCatchUps } from "./catch-up-gate.ts";
 import { ALL_RIGHTS, type Rights } from "./key-rights.ts";
 import {
   expiredPrincipal,
@@ -40,7 +40,7 @@ import type { PolicyEvaluator } from "./policy/policy-evaluator.ts";
 import { GRANTABLE, TOPIC_GRANTABLE } from "./required-permissions.ts";
 import type { Authenticate } from "./sigv4/authenticator.ts";
 import type { LoadAuthenticator } from "./sigv4/load-authenticator.ts";
-import { SignatureError } from "./sigv4/signature-error.ts";
+import { SignatureError, type SignatureErrorKind } from "./sigv4/signature-error.ts";
 
 /** The dependencies of `AccessControl`. */
 export interface AccessControlDeps {
@@ -76,8 +76,15 @@ interface KeyLookup {
   readonly key: LoadedKey | undefined;
 }
 
+type Identity = Pick<CallContext, "principal" | "currentPrincipal" | "from" | "isEncrypted">;
+
 /** The principal of a caller that was not authenticated. */
 export const ANONYMOUS = "anonymous";
+
+const UNKNOWN_SECRET: ReadonlySet<SignatureErrorKind> = new Set([
+  "InvalidClientTokenId",
+  "SignatureDoesNotMatch",
+]);
 
 /** Identifies callers and decides what they may do. */
 export class AccessControl implements Authorizer {
@@ -86,6 +93,8 @@ export class AccessControl implements Authorizer {
   readonly host: Host;
   readonly #rateLimiter: RateLimiter;
   readonly #connections: ConnectionLimiter;
+  /** Catches up with the changes to access keys that other nodes have confirmed. */
+  readonly #catchUpKeys: () => Promise<void>;
   #authenticate: Authenticate | undefined;
   /** The most recently looked-up key. `consumeRateLimit` runs right after authorization and reuses it. */
   #lastLookup: KeyLookup | undefined;
@@ -96,6 +105,7 @@ export class AccessControl implements Authorizer {
     this.host = deps.host;
     this.#rateLimiter = new RateLimiter(deps.host.monotonicMs);
     this.#connections = new ConnectionLimiter(deps.host);
+    this.#catchUpKeys = shareCatchUps(() => deps.settings.tryCatchUp());
   }
 
   /** The effective authentication mode. */
@@ -125,8 +135,7 @@ export class AccessControl implements Authorizer {
     const { pending } = this;
     if (pending !== undefined) await pending;
     if (this.auth === "off") return undefined;
-    this.#authenticate ??= await this.#makeAuthenticator();
-    const signer = await this.#authenticate(request, service).catch((error: unknown) => {
+    const signer = await this.#verifySignature(request, service).catch((error: unknown) => {
       const answer = error instanceof SignatureError ? error.kind : "INTERNAL";
       const what = request.header("x-amz-target") ?? service.toUpperCase();
       this.audit.recordRejection({ who: ANONYMOUS, from: request.from, what, answer });
@@ -137,14 +146,39 @@ export class AccessControl implements Authorizer {
     return signer;
   };
 
+  /** Another node may just have issued the secret, so this node catches up before it rejects one. */
+  readonly #verifySignature: Authenticate = async (request, service) => {
+    this.#authenticate ??= await this.#makeAuthenticator();
+    try {
+      return await this.#authenticate(request, service);
+    } catch (error) {
+      if (!(error instanceof SignatureError && UNKNOWN_SECRET.has(error.kind))) throw error;
+      await this.#catchUpKeys();
+      return await this.#authenticate(request, service);
+    }
+  };
+
+  /** Waits until this node has caught up with the access keys, if it would otherwise reject the credentials. */
+  async catchUpFor(credentials: RequestCredentials): Promise<void> {
+    if (this.#keyIdOf(credentials) === undefined && this.#mayBeNew(credentials))
+      await this.#catchUpKeys();
+  }
+
+  /** Whether credentials that match no key would be rejected, although another node may just have issued them. */
+  #mayBeNew({ authorization }: RequestCredentials): boolean {
+    return authorization !== undefined && this.auth === "all" && this.isCaughtUp;
+  }
+
   /**
    * Returns the principal for a request's credentials. Throws UNAUTHENTICATED if an access key is required and the
    * request has no valid key. A valid key is recognized even when none is required, so that the caller's connection
    * keeps working once the cluster is secured.
    */
-  readonly identify = (credentials: RequestCredentials): string => {
+  readonly identify = (credentials: RequestCredentials): string =>
+    this.#admit(credentials, this.#keyIdOf(credentials));
+
+  #admit(credentials: RequestCredentials, id: string | undefined): string {
     const { authorization } = credentials;
-    const id = authorization === undefined ? undefined : this.#verifiedKeyId(authorization);
     if (id !== undefined) {
       this.#countConnection(id, credentials);
       return id;
@@ -170,7 +204,7 @@ export class AccessControl implements Authorizer {
       "UNAUTHENTICATED",
       `${what}: this node requires an access key, sent ${how}`,
     );
-  };
+  }
 
   /** Only a caller that has the key's newest secret learns that the key has expired. */
   #describeInvalidKey(authorization: string): string {
@@ -185,11 +219,17 @@ export class AccessControl implements Authorizer {
    * Identifies the caller of a long-lived connection. `principal` is re-evaluated on every call, because the secret
    * that opened the connection may expire while it is open.
    */
-  connectionCallerOf(
-    credentials: RequestCredentials,
-  ): Pick<CallContext, "principal" | "currentPrincipal" | "from" | "isEncrypted"> {
+  connectionCallerOf(credentials: RequestCredentials): Identity | Promise<Identity> {
+    const id = this.#keyIdOf(credentials);
+    if (id === undefined && this.#mayBeNew(credentials))
+      return this.#catchUpKeys().then(() =>
+        this.#callerOf(credentials, this.identify(credentials)),
+      );
+    return this.#callerOf(credentials, this.#admit(credentials, id));
+  }
+
+  #callerOf(credentials: RequestCredentials, id: string): Identity {
     const { from, isEncrypted } = credentials;
-    const id = this.identify(credentials);
     if (id === ANONYMOUS) return { principal: id, from, isEncrypted };
     const { secret } = parseAuthorization(credentials.authorization ?? "");
     const currentPrincipal = (): string => this.principalOf(id, secret);
@@ -412,7 +452,9 @@ export class AccessControl implements Authorizer {
     return lookup;
   }
 
-  #verifiedKeyId(authorization: string): string | undefined {
+  /** Returns the id of the key whose valid secret the request has. */
+  #keyIdOf({ authorization }: RequestCredentials): string | undefined {
+    if (authorization === undefined) return undefined;
     const { id, secret } = parseAuthorization(authorization);
     const { keys, host } = this.#deps;
     return hasSecret(validSecrets(keys.get(id), host.wallMs()), secret) ? id : undefined;

@@ -52,6 +52,24 @@ export class CatchUpGate {
   }
 }
 
+/**
+ * Lets concurrent callers share calls of `catchUp`, so that requests with wrong secrets cannot flood the leader. A
+ * caller never joins a call that has already begun, because that call may miss the change which the caller needs.
+ */
+export function shareCatchUps(catchUp: () => Promise<void>): () => Promise<void> {
+  let latest = Promise.resolve();
+  let isQueued = false;
+  const begin = (): Promise<void> => {
+    isQueued = false;
+    return catchUp();
+  };
+  return () => {
+    if (!isQueued) latest = latest.then(begin, begin);
+    isQueued = true;
+    return latest;
+  };
+}
+
 /** The retryable error for a call that cannot be authenticated because the node has not caught up. */
 export function notCaughtUpError(): KQueueyError {
   const text =

@@ -65,7 +65,10 @@ export function errorResponse(error: unknown): PlainResponse {
 }
 
 /** Wraps a plain route so that `guard` runs before its handler. */
-export function guardPlain(route: PlainRoute, guard: Guard): PlainRoute {
+export function guardPlain(
+  route: PlainRoute,
+  guard: (credentials: RequestCredentials) => Promise<void>,
+): PlainRoute {
   const { handler } = route;
   return {
     ...route,
@@ -73,7 +76,7 @@ export function guardPlain(route: PlainRoute, guard: Guard): PlainRoute {
       ...handler,
       async handle(request) {
         try {
-          guard({ ...plainCredentialsOf(request), connection: request.connection });
+          await guard({ ...plainCredentialsOf(request), connection: request.connection });
         } catch (error) {
           return errorResponse(error);
         }
@@ -105,25 +108,28 @@ export function guardRaw(route: RawRoute, guard: (request: NodeRequest) => void)
 type Upgrade = Parameters<UpgradeRoute["handle"]>;
 
 /**
- * Creates an upgrade route that passes the result of `identify` to `handle`. If `identify` throws, the upgrade is
+ * Creates an upgrade route that passes the result of `identify` to `handle`. If `identify` fails, the upgrade is
  * rejected with that error.
  */
 export function guardUpgrade<Caller>(
   path: string,
-  identify: (request: Upgrade[0]) => Caller,
+  identify: (request: Upgrade[0]) => Caller | Promise<Caller>,
   handle: (caller: Caller, ...upgrade: Upgrade) => void,
 ): UpgradeRoute {
   return {
     path,
     handle: (request, socket, head) => {
-      let caller: Caller;
+      const accept = (caller: Caller): void => handle(caller, request, socket, head);
+      const reject = (error: unknown): void => rejectUpgrade(socket, errorResponse(error));
+      let caller: Caller | Promise<Caller>;
       try {
         caller = identify(request);
       } catch (error) {
-        rejectUpgrade(socket, errorResponse(error));
+        reject(error);
         return;
       }
-      handle(caller, request, socket, head);
+      if (caller instanceof Promise) void caller.then(accept, reject);
+      else accept(caller);
     },
   };
 }

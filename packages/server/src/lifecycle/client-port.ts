@@ -36,7 +36,7 @@ import { auditAdmissions, auditMutations } from "../auth/audit/http-audit.ts";
 import { auditJoins, auditMembership } from "../auth/audit/membership-audit.ts";
 import type { NodeAccess } from "../auth/node-access.ts";
 import { type GuardedPath, PATH_PERMISSIONS } from "../auth/required-permissions.ts";
-import type { Broker, CallContext } from "../broker/broker.ts";
+import type { Broker } from "../broker/broker.ts";
 import { clusterHealth, knowledgeOf } from "../broker/status/group-health.ts";
 import type { ServerConfig } from "../config/spec.ts";
 import { type EdgeOptions, EdgePool } from "../edge/node/edge-pool.ts";
@@ -209,7 +209,7 @@ export class ClientPort {
     const adminRoute: AdminRouteHandler = (route, request) =>
       handleAdminRoute(adminService, route, request);
     // Streams and streaming responses are long-lived, so the caller is authenticated again for each message.
-    const identify = (request: NodeRequest): Omit<CallContext, "signal"> =>
+    const identify = (request: NodeRequest): ReturnType<typeof access.connectionCallerOf> =>
       access.connectionCallerOf(credentialsOf(request, this.#origins));
     const stream = guardUpgrade(STREAM_PATH, identify, (caller, ...upgrade) =>
       this.#stream.upgrade(...upgrade, caller),
@@ -303,8 +303,13 @@ export class ClientPort {
       return guardRaw(route, (request) => audited(credentialsOf(request, this.#origins)));
     }
     const audited = this.#audited(path, handler);
-    if (!path.endsWith("/")) return guardPlain(exactPath(path, audited), guard);
-    return guardPlain({ kind: "plain", matches, handler: audited }, guard);
+    const route: PlainRoute = path.endsWith("/")
+      ? { kind: "plain", matches, handler: audited }
+      : exactPath(path, audited);
+    return guardPlain(route, async (credentials) => {
+      if (PATH_PERMISSIONS[path] !== "nothing") await access.catchUpFor(credentials);
+      guard(credentials);
+    });
   }
 
   /** Returns the connection limit, lowered if necessary to leave file descriptors for the write-ahead log. */

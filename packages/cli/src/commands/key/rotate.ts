@@ -52,7 +52,7 @@ export function addKeyRevoke(parent: Command, context: CliContext): void {
   const command = parent
     .command("revoke")
     .summary("revoke an access key")
-    .description("Revokes an access key on all nodes immediately.")
+    .description("Revokes an access key. Each node rejects it once it has applied the change.")
     .argument("<name>", "access key name");
   addClusterOptions(command, ["kqueuey key revoke shop"]).action(
     async (id: string, options: ClusterOptions) => {

@@ -147,7 +147,8 @@ export class ProxyServer {
     }
   }
 
-  #identify(credentials: RequestCredentials): VerifiedKey | undefined {
+  async #identify(credentials: RequestCredentials): Promise<VerifiedKey | undefined> {
+    await this.#deps.services.access.catchUpFor(credentials);
     const id = this.#deps.services.access.identify(credentials);
     if (id === ANONYMOUS) return undefined;
     return this.#verified(id, parseAuthorization(credentials.authorization ?? "").secret);

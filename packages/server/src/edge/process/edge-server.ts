@@ -5,12 +5,10 @@ import { ClientApis, GO_AWAY_REASON } from "../../api/client-apis.ts";
 import type { StreamEndpoint } from "../../api/rpc/stream/stream-endpoint.ts";
 import { loadAuthenticator } from "../../auth/sigv4/load-authenticator.ts";
 import { nodeHost } from "../../host/node-host.ts";
-import { credentialsOf, errorResponse } from "../../http/guard.ts";
+import { credentialsOf, guardUpgrade } from "../../http/guard.ts";
 import type { AdoptingListener } from "../../http/listener.ts";
 import type { NodeRequest } from "../../http/node-types.ts";
 import { Origins } from "../../http/origin.ts";
-import { rejectUpgrade } from "../../http/respond.ts";
-import type { UpgradeRoute } from "../../http/router.ts";
 import { machineClocks } from "../call-frames.ts";
 import type { Channel } from "../channel.ts";
 import type { EdgeCalls, EdgeReport, EdgeSetup, NodeCalls } from "../protocol.ts";
@@ -46,13 +44,11 @@ export class EdgeServer {
     this.#stream = apis.stream(undefined);
     const identify = (request: NodeRequest): ReturnType<typeof api.identify> =>
       api.identify(credentialsOf(request, origins));
-    const upgrade: UpgradeRoute["handle"] = (request, socket, head) =>
-      void Promise.resolve(identify(request)).then(
-        (caller) => this.#stream.upgrade(request, socket, head, caller),
-        (error: unknown) => rejectUpgrade(socket, errorResponse(error)),
-      );
+    const stream = guardUpgrade(STREAM_PATH, identify, (caller, ...upgrade) =>
+      this.#stream.upgrade(...upgrade, caller),
+    );
     const requests = apis.routes({ identify, adminRoute: proxy.adminRoute }, proxy.routes());
-    const routes = { requests, upgrades: [{ path: STREAM_PATH, handle: upgrade }] };
+    const routes = { requests, upgrades: [stream] };
     this.listener = apis.listener(routes, {
       certificate,
       connectionLimit: undefined,
