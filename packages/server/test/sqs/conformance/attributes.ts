@@ -46,7 +46,7 @@ export const ATTRIBUTES: readonly Behaviour[] = [
     action: "SetQueueAttributes",
     behaviour: "when a change takes effect",
     service: "within 60 seconds, retention within 15 minutes",
-    ours: "immediately",
+    ours: "immediately, retention within a second",
     test: async (sqs) => {
       await sqs.createQueue("q");
       await sqs.sendMessage("q", "a");
