@@ -103,16 +103,9 @@ async function createQueueAndKeys({ endpoints }: Cluster): Promise<Record<Role, 
   const consumer = await createKey("consumer", "receive");
   const operator = await createKey("operator", "manage", "send", "receive");
   await using client = createClient({ endpoints, accessKey: operator });
-  await Promise.all(endpoints.map((url) => waitForKey(url, operator)));
   const attributes = { partitions: 2, attempts: 2, historyMs: DAY_MS, retry: { initialMs: 10 } };
   await client.createQueue(QUEUE, { attributes });
   return { producer, consumer, operator };
-}
-
-function waitForKey(url: string, accessKey: AccessKey): Promise<unknown> {
-  return until(() => call(url, "QueueService/ListQueues", {}, { accessKey }), {
-    what: `${url} to accept the access key ${accessKey.id}`,
-  });
 }
 
 /** Returns a node that leads neither partition of the queue. */
@@ -249,9 +242,9 @@ async function checkState(application: Application, backlog: Backlog): Promise<u
     "reminder cancelled",
   ]);
   return records.map(({ id, finished, job }) => {
-    // Only the attempt that makes a dead letter stores its worker. The leader's memory has the workers of the others.
-    const attempts = job?.attempts.map((each) =>
-      each.number === 2 ? each : { ...each, worker: undefined },
+    // A record stores only the worker of its last attempt. The leader's memory has the workers of the others.
+    const attempts = job?.attempts.map((each, at) =>
+      at === job.attempts.length - 1 ? each : { ...each, worker: undefined },
     );
     return { id, finished, job: job && { ...job, attempts } };
   });
