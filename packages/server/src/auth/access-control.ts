@@ -135,27 +135,24 @@ export class AccessControl implements Authorizer {
     const { pending } = this;
     if (pending !== undefined) await pending;
     if (this.auth === "off") return undefined;
-    const signer = await this.#verifySignature(request, service).catch((error: unknown) => {
-      const answer = error instanceof SignatureError ? error.kind : "INTERNAL";
-      const what = request.header("x-amz-target") ?? service.toUpperCase();
-      this.audit.recordRejection({ who: ANONYMOUS, from: request.from, what, answer });
-      throw error;
+    this.#authenticate ??= await this.#makeAuthenticator();
+    const authenticate = this.#authenticate;
+    const signer = await authenticate(request, service).catch(async (first: unknown) => {
+      try {
+        if (!(first instanceof SignatureError && UNKNOWN_SECRET.has(first.kind))) throw first;
+        // Another node may just have issued the secret, so this node catches up before it rejects one.
+        await this.#catchUpKeys();
+        return await authenticate(request, service);
+      } catch (error) {
+        const answer = error instanceof SignatureError ? error.kind : "INTERNAL";
+        const what = request.header("x-amz-target") ?? service.toUpperCase();
+        this.audit.recordRejection({ who: ANONYMOUS, from: request.from, what, answer });
+        throw error;
+      }
     });
     const { connection } = request;
     if (signer !== undefined) this.#countConnection(signer.principal, { connection, isLeaseCall });
     return signer;
-  };
-
-  /** Another node may just have issued the secret, so this node catches up before it rejects one. */
-  readonly #verifySignature: Authenticate = async (request, service) => {
-    this.#authenticate ??= await this.#makeAuthenticator();
-    try {
-      return await this.#authenticate(request, service);
-    } catch (error) {
-      if (!(error instanceof SignatureError && UNKNOWN_SECRET.has(error.kind))) throw error;
-      await this.#catchUpKeys();
-      return await this.#authenticate(request, service);
-    }
   };
 
   /** Waits until this node has caught up with the access keys, if it would otherwise reject the credentials. */
