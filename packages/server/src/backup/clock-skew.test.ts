@@ -50,6 +50,12 @@ test("a backup from a node whose clock was ahead does not hide a later backup", 
   expect(await findBackup(store, "2026-03")).toEqual(ahead);
 });
 
+test("backups of the same second are listed in the order in which they were made", async () => {
+  const made: BackupSummary[] = [];
+  for (let ms = 0; ms < 12; ms++) made.push(await backUp(1, { node: ms }));
+  expect(await listBackups(store)).toEqual(made);
+});
+
 test("a backup written while the repository's clock was behind is still found as the newest", async () => {
   await backUp(1);
   const last = await backUp(2, { repository: -400 * DAY_MS });

@@ -172,7 +172,7 @@ export function idOf(name: string): string | undefined {
   return /^(\d{4}-[\w-]+)\.json$/.exec(name)?.[1];
 }
 
-/** Returns the backups with a valid summary, ordered by id. `onCorrupt` receives the ids of the others. */
+/** Returns the backups with a valid summary, oldest first. `onCorrupt` receives the ids of the others. */
 export async function readSummaries(
   store: BackupStore,
   onCorrupt: (id: string) => void = () => undefined,
@@ -196,7 +196,8 @@ export async function readSummaries(
     const nodeMs = Date.parse(summary.madeAt);
     backups.push({ summary, nodeMs, storedMs: Math.min(nodeMs, changedAtMs) });
   }
-  return backups.sort((a, b) => (a.summary.id < b.summary.id ? -1 : 1));
+  // An id has only whole seconds, followed by random digits.
+  return backups.sort((a, b) => a.nodeMs - b.nodeMs || (a.summary.id < b.summary.id ? -1 : 1));
 }
 
 /** Returns the chunk files that a backup needs, or undefined if its chunk list is missing or corrupt. */
