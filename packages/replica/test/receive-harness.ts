@@ -15,7 +15,7 @@ import {
   validateCommand,
 } from "@kqueuey/queue";
 import { LOST_BODY, type StoreFailure } from "@kqueuey/storage";
-import type { EngineReply } from "../src/api/engine-request.ts";
+import type { EngineReply, PollRole } from "../src/api/engine-request.ts";
 import type { Ticket } from "../src/api/ticket.ts";
 import { DeliveryBarrier } from "../src/courier/delivery-barrier.ts";
 import type { PendingCommand } from "../src/proposals/proposals.ts";
@@ -130,6 +130,7 @@ export class ReceiveHarness {
       readonly limit?: number;
       readonly maxBytes?: number;
       readonly attemptKey?: Uint8Array;
+      readonly role?: PollRole;
     } = {},
   ): Ticket {
     const { requestId = RETRIED_ID, waitMs = 0, queue = QUEUE, limit = 1, attemptKey } = how;
@@ -145,6 +146,7 @@ export class ReceiveHarness {
       command,
       queue,
       maxMessages: limit,
+      role: how.role,
       waitMs,
       nowMs: monotonic(0),
     });

@@ -3,7 +3,7 @@
  * attempt.
  *
  * A node undoes the leases of a response that it knows to be undelivered. If a response may have been lost instead,
- * only the client knows that the messages are unused. It therefore repeats the request id without waiting, and releases
+ * only the client knows that the messages are unused. It therefore asks for a replay of the request id, and releases
  * what the cluster returns.
  */
 import {
@@ -103,9 +103,10 @@ export class AbandonedReceives {
       isLongPoll: false,
       // During an outage, these calls must not take the permits of the application's own calls.
       hasPermit: true,
-      write: (writer) => encodeReceiveRequest(writer, { ...request, waitMs: 0 }),
+      write: (writer) =>
+        encodeReceiveRequest(writer, { ...request, waitMs: 0, pollRole: "replay" }),
       read,
-      // If the first request leased nothing, this one may lease other messages.
+      // A node of an earlier release leases other messages if the first request leased nothing.
       abandoned: () => this.add({ ...receive, lostAtMs: undefined }),
     };
     return await this.#rpc.call(call, { timeoutMs });

@@ -258,6 +258,8 @@ export class Receiver {
       worker,
       requestId,
       claimsLastAttempts,
+      // A node that does not offer claims would refuse this field too.
+      pollRole: claimsLastAttempts && "replay",
       waitMs: 0,
       bodiesAsData: true,
     };

@@ -32,7 +32,7 @@ export interface HotReceiveRequest {
   readonly firstAttempt?: boolean | undefined;
   /** True if the caller is a worker that claims each last attempt before it starts it. */
   readonly claimsLastAttempts?: boolean | undefined;
-  /** "primary" or "spare" for a worker that shares a small backlog with others. Other values are ignored. */
+  /** "primary", "spare" or "replay", as queue.proto describes them. Other values are ignored. */
   readonly pollRole?: string | undefined;
   readonly report?: HotWorkerReport | undefined;
   /** The name that the worker gives itself. */

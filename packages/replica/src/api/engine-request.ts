@@ -165,7 +165,7 @@ interface Conditional {
   readonly route?: number | undefined;
   /** For a receive from a partitioned queue: true if a partition may have granted an earlier attempt. */
   readonly mayBeRetry?: boolean | undefined;
-  /** For the long poll of a worker that handles one message per call. */
+  /** For the long poll of a worker that handles one message per call, or the repetition of an abandoned receive. */
   readonly role?: PollRole | undefined;
   /** True for a send that delivers a message from an outbox. It frees as much as it stores, so full disks admit it. */
   readonly isTransfer?: boolean | undefined;
@@ -178,8 +178,11 @@ interface Conditional {
 /**
  * Lets a small backlog reach many workers. Each worker has one *primary* poll, which takes only its share of the
  * messages while other receives wait. Its further polls are *spare*, and are served after all other receives.
+ *
+ * A *replay* is a short poll that returns only what an earlier attempt has leased. Its caller is about to release those
+ * messages and may exit at any moment, so it must not get new ones.
  */
-export type PollRole = "primary" | "spare";
+export type PollRole = "primary" | "spare" | "replay";
 
 /** Where one message of a send to a partitioned FIFO queue is stored. */
 export interface SentMessage {

@@ -30,8 +30,11 @@ export interface Receive {
 export class ReceiveRegistry {
   readonly bySerial: TransientMap<number, Receive> = new TransientMap();
   readonly byRequest: TransientMap<string, Receive> = new TransientMap();
-  /** The keys of the receives that were retried or cancelled. Their first attempts may still wait at other nodes. */
-  readonly replaced: RecentMap<string, true> = new RecentMap(REPLACED_MAX);
+  /**
+   * The keys of the receives whose earlier attempts may still wait at other nodes. After a retry or a cancellation, the
+   * `first` attempt at a partition must lease nothing. After a replay, that holds for `all` attempts.
+   */
+  readonly replaced: RecentMap<string, "first" | "all"> = new RecentMap(REPLACED_MAX);
   #serial = 0;
 
   /** Returns an unused serial, starting at 1. */

@@ -132,6 +132,21 @@ describe("a call", () => {
     expect(bench.replies).toMatchObject([{ code: "THROTTLED" }, { code: "THROTTLED" }]);
   });
 
+  test.each([
+    [[], undefined],
+    [["replay-polls"], "replay"],
+  ] as const)(
+    "a leader with the features %j is sent a replay with the role %s",
+    (features, role) => {
+      bench.peerFeatures = features;
+      const replay = { ...RECEIVE, waitMs: 0, role: "replay" } as const;
+      bench.call(replay);
+      expect(bench.sent).toMatchObject([
+        { frame: { request: encodeRequest({ ...replay, role }) } },
+      ]);
+    },
+  );
+
   test("a call waits for a leader and is retried as soon as the leader changes", () => {
     bench.leader = 0;
     bench.call();

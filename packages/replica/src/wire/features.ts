@@ -40,6 +40,7 @@ export const FEATURES: readonly string[] = [
   "failure-reasons",
   "crashed-twice",
   "snapshot-requests",
+  "replay-polls",
   ...LEVELS,
 ];
 

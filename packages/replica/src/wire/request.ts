@@ -83,8 +83,9 @@ const MAY_BE_RETRY = 2;
 const IS_TRANSFER = 4;
 /** It is set from feature level 8, also for a queue without partitions. */
 const MUST_NOT_WAIT = 8;
-/** A receive has at most one of these flags, which need feature level 9. */
-const ROLE = { primary: 16, spare: 32 } as const;
+/** The highest two flags are the role of a receive. They need level 9, and `replay` the feature `replay-polls`. */
+const ROLE = { primary: 16, spare: 32, replay: 48 } as const;
+const ROLES = [undefined, "primary", "spare", "replay"] as const;
 const HASH_BYTES = 16;
 
 const QUERY = union<Exclude<EngineRequest, { kind: "command" | "receive" }>>({
@@ -180,7 +181,7 @@ export function decodeRequest(bytes: Uint8Array, precondition?: number): EngineR
   if (bytes[0] !== ROUTED) return readCommand(reader, precondition) ?? decodeWith(QUERY, bytes);
   reader.skip(1);
   const [flags, route] = [reader.u8(), reader.u32()];
-  if (flags === 0 || flags > (HAS_ROUTE | MAY_BE_RETRY | IS_TRANSFER | MUST_NOT_WAIT | ROLE.spare))
+  if (flags === 0 || flags > (HAS_ROUTE | MAY_BE_RETRY | IS_TRANSFER | MUST_NOT_WAIT | ROLE.replay))
     return undefined;
   const request = readCommand(reader, precondition);
   if (request === undefined) return undefined;
@@ -191,7 +192,7 @@ export function decodeRequest(bytes: Uint8Array, precondition?: number): EngineR
     mayBeRetry,
     isTransfer,
     mustNotWait: (flags & MUST_NOT_WAIT) === 0 ? undefined : true,
-    role: flags >= ROLE.spare ? "spare" : flags >= ROLE.primary ? "primary" : undefined,
+    role: ROLES[Math.floor(flags / ROLE.primary)],
     ...request,
   };
 }

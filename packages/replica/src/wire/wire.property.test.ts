@@ -40,6 +40,7 @@ const requests: EngineRequest[] = [
   { kind: "receive", command: new Uint8Array([9]), waitMs: 0, isFirstTry: true },
   { kind: "receive", command: new Uint8Array([9]), waitMs: 1, role: "primary" },
   { kind: "receive", command: new Uint8Array([9]), waitMs: 1, role: "spare", route: 7 },
+  { kind: "receive", command: new Uint8Array([9]), waitMs: 0, role: "replay", mayBeRetry: true },
   { kind: "command", command: new Uint8Array([1, 2, 3]), isRetry: true },
   { kind: "receive", command: new Uint8Array([9]), waitMs: 0, isRetry: true },
   { kind: "isKnown", hash: new Uint8Array(16).fill(4) },

@@ -231,8 +231,8 @@ export interface ReceiveOptions extends WorkerDetails {
   readonly attemptId?: string;
   /** The caller is a worker that claims each last attempt before it starts it. */
   readonly claimsLastAttempts?: boolean;
-  /** Set by a worker that shares a small backlog with the other waiting workers. */
-  readonly pollRole?: "primary" | "spare";
+  /** Set by a worker that shares a small backlog with others, or by a client that has abandoned an earlier attempt. */
+  readonly pollRole?: "primary" | "spare" | "replay";
   /** Asks for receipt handles in the alphabet of Amazon SQS. Every call accepts both forms. */
   readonly usesSqsHandles?: boolean;
 }

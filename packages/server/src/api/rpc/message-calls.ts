@@ -181,6 +181,7 @@ export function receive(
     ...(request.report && { report: request.report }),
     ...(request.claimsLastAttempts === true && { claimsLastAttempts: true }),
     ...((pollRole === "primary" || pollRole === "spare") && { pollRole }),
+    ...(pollRole === "replay" && { pollRole, waitMs: 0 }),
   };
   const isFirstReceive = request.firstAttempt === true;
   return broker.receive({ isFirstReceive, ...context }, queue, options);

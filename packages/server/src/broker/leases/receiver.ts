@@ -77,7 +77,8 @@ export class Receiver {
     const claimsLastAttempts =
       options.claimsLastAttempts === true && hasReached(this.#calls.engine, "marksWorkerLeases");
     // A node of release 1.1.0 cannot read a role. A FIFO receive is not limited, because it takes whole message groups.
-    const hasRole = options.pollRole !== undefined && !queue.endsWith(".fifo");
+    const hasRole =
+      options.pollRole === "replay" || (options.pollRole !== undefined && !queue.endsWith(".fifo"));
     const role =
       hasRole && hasReached(this.#calls.engine, "marksWorkerLeases") ? options.pollRole : undefined;
     return this.#calls.onCurrentQueue(caller, queue, async (location, context) => {
