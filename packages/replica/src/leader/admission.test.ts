@@ -53,6 +53,16 @@ beforeEach(() => {
   bench = new AdmissionBench();
 });
 
+test("a replay is served only after the leader has confirmed its leadership", () => {
+  const replay = { kind: "receive", command: RECEIVE, waitMs: 0, role: "replay" } as const;
+  const [deposed] = [bench.submit(replay), bench.submit(replay)];
+  bench.reads.get(0)?.lost();
+  expect(deposed.replies).toMatchObject([{ kind: "not-leader" }]);
+  expect(bench.receives).toEqual([]);
+  bench.reads.get(1)?.serve();
+  expect(bench.receives).toMatchObject([{ role: "replay" }]);
+});
+
 describe("a leader that is not ready yet", () => {
   const describeQueue = { kind: "describe", queueId: QUEUE } as const;
   beforeEach(() => {

@@ -91,7 +91,7 @@ export class QueryHandler {
   submit(ticket: Ticket, request: Query, nowMs: MonotonicMs): void {
     switch (request.kind) {
       case "describe":
-        this.#submitRead(ticket, () => this.#describe(ticket, request.queueId));
+        this.submitRead(ticket, () => this.#describe(ticket, request.queueId));
         return;
       case "moveTasks":
       case "find":
@@ -134,14 +134,14 @@ export class QueryHandler {
       case "inspect":
         if (request.query.kind === "appliedIndex")
           this.#deps.deletions.recordLease(ticket.origin, nowMs);
-        this.#submitRead(ticket, () => this.#inspect(ticket, request.query));
+        this.submitRead(ticket, () => this.#inspect(ticket, request.query));
         return;
     }
   }
 
   #lookUpResults(ticket: Ticket, request: ResultRequest | ResultsRequest, untilMs: number): void {
     const weight = weightOfLookup(request);
-    const isStarted = this.#submitRead(ticket, () => {
+    const isStarted = this.submitRead(ticket, () => {
       this.lookupsInFlight -= weight;
       if (request.kind === "result") this.#deps.results.submit(ticket, request, untilMs);
       else this.#deps.results.submitBatch(ticket, request, untilMs);
@@ -151,7 +151,7 @@ export class QueryHandler {
 
   /** Answers a linearizable read without waiting for the messages in transit. */
   read(ticket: Ticket, request: Read): void {
-    this.#submitRead(ticket, () => ticket.reply(this.#read(request)));
+    this.submitRead(ticket, () => ticket.reply(this.#read(request)));
   }
 
   /** The messages that are missing from the counts have reached their targets, or else are reported as in transit. */
@@ -214,7 +214,7 @@ export class QueryHandler {
   }
 
   /** Calls `serve` once leadership is confirmed and all earlier commits are applied. Returns false if it fails at once. */
-  #submitRead(ticket: Ticket, serve: () => void): boolean {
+  submitRead(ticket: Ticket, serve: () => void): boolean {
     const context = this.#deps.reads.add({
       serve,
       lost: () => ticket.reply({ kind: "not-leader", leader: this.#deps.role().leader }),

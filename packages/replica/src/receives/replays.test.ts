@@ -31,6 +31,14 @@ test("a replay leases nothing if no earlier attempt did, and neither does an att
   expect(harness.proposed).toEqual([]);
 });
 
+test("an attempt id can still lease messages after a replay", () => {
+  const harness = new ReceiveHarness();
+  const request = { requestId: NO_REQUEST_ID, attemptKey: new Uint8Array(16).fill(1) };
+  harness.receive([], { ...request, role: "replay" });
+  harness.receive([], request);
+  expect(harness.proposed).toEqual(["receive"]);
+});
+
 test("a replay does not compete for messages that another receive has reserved", () => {
   const harness = new ReceiveHarness();
   harness.send([]);

@@ -1026,7 +1026,7 @@ export type ReceiveRequest = Message<"kqueuey.v1.ReceiveRequest"> & {
   /**
    * `primary`: this long poll shares a small backlog with the other waiting receives. `spare`: its worker also has a
    * primary poll, so it is served last. FIFO queues ignore these two. `replay`: returns at once, and only the messages
-   * that an earlier attempt has leased. Later attempts get none. Ignored below feature level 9 and by release 1.2.0.
+   * that an earlier attempt has leased. Ignored below feature level 9 and by release 1.2.0.
    */
   pollRole: string;
 
