@@ -3,7 +3,7 @@
  * whether its cluster requires access keys, or which keys exist. Calls that need this information wait here until the
  * node has caught up with its cluster.
  */
-import type { MonotonicMs } from "@kqueuey/base";
+import type { GroupId, MonotonicMs } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { NodeEngine } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
@@ -77,6 +77,19 @@ export function notCaughtUpError(): KQueueyError {
   return new KQueueyError("UNAVAILABLE", text, { details: { resource: "quorum" } });
 }
 
+/** What the check of a starting node reads from its engine. */
+interface StartingEngine extends Pick<NodeEngine, "layout" | "isMetadataCurrent"> {
+  peerReports(nowMs: MonotonicMs): readonly { id: number; healthy: boolean; applied: number }[];
+  replica(group: GroupId): StartingReplica | undefined;
+}
+
+interface StartingReplica {
+  readonly machine: { readonly secret: Uint8Array | undefined };
+  readonly role: { readonly leader: number };
+  readonly recoveredIndex: number;
+  readonly raft: { status(): Record<"id" | "leader" | "lastIndex" | "applied", number> };
+}
+
 /**
  * Creates the check for whether a starting node has caught up. The check fixes a target Raft log index once, and passes
  * when the node has applied the log up to that index. A leader's target is the end of its own log. A follower waits
@@ -85,7 +98,7 @@ export function notCaughtUpError(): KQueueyError {
  * Once the node has a layout, the engine's own check suffices, which does not need a leader of group 0.
  */
 export function createCatchUpCheck(
-  engine: Pick<NodeEngine, "replica" | "peerReports" | "layout" | "isMetadataCurrent">,
+  engine: StartingEngine,
   monotonicMs: () => MonotonicMs,
 ): () => boolean {
   let target: number | undefined;
