@@ -216,11 +216,23 @@ export class RecoveryTracker {
   /** Whether the node was readmitted with a different incarnation than the one that lost data. */
   #isRecovered(recovery: Recovery): boolean {
     const status = this.#context.cluster.replica(recovery.id)?.raft.status();
-    if (status === undefined || recovery.phase === "latent") return false;
+    if (status === undefined) return recovery.phase === "wiped" && this.#isIgnored(recovery.id);
+    if (recovery.phase === "latent") return false;
     if (!this.#context.isAdmitted(recovery.id)) return false;
     // A node that was removed and added in the meantime has a new incarnation but still has the corruption.
     if (!this.#isDetected(recovery)) return false;
     return status.incarnation !== recovery.incarnation || !this.#isMember(recovery.id);
+  }
+
+  /**
+   * A cluster's only member ignores all other nodes, so a removed node with an empty disk cannot start until it is added
+   * again. It must not count as faulty meanwhile, or the operator would never add it.
+   */
+  #isIgnored(id: NodeId): boolean {
+    const leader = this.#context.leaderStatus();
+    if (leader?.membershipCommitted !== true) return false;
+    const { members, outgoing } = leader.membership;
+    return members.length === 1 && outgoing.length === 0 && !this.#isMember(id);
   }
 
   #isMember(id: NodeId): boolean {
