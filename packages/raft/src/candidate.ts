@@ -20,8 +20,8 @@ export function handleVoteResponse(core: RaftCore, message: VoteResponse): void 
 
 /**
  * Starts the election for a leadership transfer. The election skips the pre-vote, and voters may grant their vote even
- * though they heard from the leader recently.
+ * though they heard from the leader recently. After an aborted transfer, it would only depose a working leader.
  */
 export function handleTimeoutNow(core: RaftCore): void {
-  campaign(core, true);
+  if (core.nowMs >= core.obeysTransfersFromMs) campaign(core, true);
 }

@@ -9,6 +9,8 @@ import type { RaftCore } from "./state.ts";
 export function extendTimeoutsAfterStall(core: RaftCore, sinceMs: number): void {
   const { role, config } = core;
   const untilMs = core.nowMs + config.electionTimeoutMinMs / 2;
+  if (core.nowMs - sinceMs >= config.electionTimeoutMaxMs)
+    core.obeysTransfersFromMs = core.nowMs + config.heartbeatMs;
   if (role.kind === "leader") {
     const hadQuorum = role.lead.tracker.quorumHolds(
       ({ heardMs }) => sinceMs - heardMs < config.electionTimeoutMaxMs,

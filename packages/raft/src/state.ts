@@ -128,6 +128,8 @@ export interface RaftCore {
   /** Randomised on each role change, so that nodes do not campaign simultaneously. */
   electionTimeoutMs: number;
   electionDueMs: number;
+  /** A TimeoutNow that is read before this time may have waited through a stall, and its transfer may have ended. */
+  obeysTransfersFromMs: number;
   /** The snapshot being installed, if any. Appending and applying pause meanwhile. */
   installing: SnapshotMeta | undefined;
   /** This node's current identity. It is rebuilt when the incarnation changes. */
@@ -220,6 +222,7 @@ export function createCore(config: RaftConfig, initial: RaftInitial, random: Ran
     leaderHeardMs: Number.NEGATIVE_INFINITY,
     electionTimeoutMs: config.electionTimeoutMaxMs,
     electionDueMs: initial.nowMs,
+    obeysTransfersFromMs: initial.nowMs,
     installing: undefined,
     identity: { incarnation: ownIncarnation, boot: initial.boot, bootLastIndex: initial.lastIndex },
   };
