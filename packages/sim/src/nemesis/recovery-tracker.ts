@@ -225,8 +225,8 @@ export class RecoveryTracker {
   }
 
   /**
-   * A cluster's only member ignores all other nodes, so a removed node with an empty disk cannot start until it is added
-   * again. It must not count as faulty meanwhile, or the operator would never add it.
+   * A cluster's only member ignores all other nodes, so a removed node with an empty disk cannot start until it is
+   * added again. It must not count as faulty meanwhile, or the operator would never add it.
    */
   #isIgnored(id: NodeId): boolean {
     const leader = this.#context.leaderStatus();
