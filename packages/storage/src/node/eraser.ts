@@ -65,6 +65,9 @@ export class Eraser {
   #hasNewSnapshot = false;
   #peerAwaySinceMs: number | undefined;
   #mayProceed = false;
+  #nowMs = 0;
+  /** When the last pass of this process was completed, on the monotonic clock. */
+  #completedMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: EraserDeps) {
     const share = 1 - (deps.nodeId % STAGGER.nodes) * STAGGER.step;
@@ -82,8 +85,10 @@ export class Eraser {
     return this.isRunning && this.#isLate;
   }
 
+  /** A pass that follows an overlong one is overdue from its start, but the peers must still get their turn. */
   get #isLate(): boolean {
-    return this.stats.overdueMs >= this.#deps.intervalMs * PEER_GRACE.overdue;
+    const waitedMs = Math.min(this.stats.overdueMs, this.#nowMs - this.#completedMs);
+    return waitedMs >= this.#deps.intervalMs * PEER_GRACE.overdue;
   }
 
   snapshotInstalled(): void {
@@ -94,6 +99,7 @@ export class Eraser {
     const { wallMs } = context;
     const { intervalMs } = this.#deps;
     if (intervalMs === Number.POSITIVE_INFINITY) return;
+    this.#nowMs = nowMs;
     const schedule = this.#schedule;
     // This limit also applies after the wall clock has been set back.
     const waitMsMax = intervalMs * (this.#hasNewSnapshot ? AFTER_SNAPSHOT : 1);
@@ -145,6 +151,7 @@ export class Eraser {
       return;
     }
     this.stats.passes += 1;
+    this.#completedMs = this.#nowMs;
     this.#schedule.dueMs = pass.beganMs + this.#deps.intervalMs;
     this.#end(pass);
   }
