@@ -29,6 +29,7 @@ export {
   union,
   zeroAs,
 } from "./codec.ts";
+export { LEVEL_MAX, LEVEL_MIN, lastReleaseOf } from "./feature-levels.ts";
 export { StateHasher } from "./hash.ts";
 export { Heap } from "./heap.ts";
 export type {

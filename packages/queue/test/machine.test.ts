@@ -3,7 +3,7 @@
  * replicas, and the work limit per entry.
  */
 
-import { groupId, incarnation, logIndex, nodeId } from "@kqueuey/base";
+import { groupId, incarnation, LEVEL_MAX, logIndex, nodeId } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
 import { leasesOf, QueueMachine, queueId } from "../src/index.ts";
 import { encodeCommand, type TestCommand, type TestLease } from "./commands.ts";
@@ -152,7 +152,7 @@ describe("applying an entry", () => {
   it("applying an entry of an unknown version throws", () => {
     const driver = filled(1);
     const data = encodeEntry([], 2_000);
-    data[0] = 11;
+    data[0] = LEVEL_MAX + 2;
     expect(() => driver.apply(data)).toThrow(/version/);
   });
 

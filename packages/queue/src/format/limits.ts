@@ -3,6 +3,8 @@
  * values, so changing one requires a new format version. The APIs enforce narrower limits of their own.
  */
 
+export { LEVEL_MAX, LEVEL_MIN } from "@kqueuey/base";
+
 /** The exclusive upper bound of log indexes, because a body reference stores the index in 40 bits. */
 export const ENTRY_INDEX_END = 0x100_0000_0000;
 /**
@@ -24,10 +26,6 @@ export const BODY_RECORD_BYTES_MAX: number = 4 * 1024 * 1024;
 export const LEASE_MS_MAX = 43_200_000;
 /** The maximum size of a failed message's reason, in bytes. */
 export const FAILURE_BYTES_MAX = 256;
-/** The lowest feature level that this build serves. Older data is replayed, and then raised to this level. */
-export const LEVEL_MIN = 8;
-/** The highest feature level that this build supports. See `QueueMachine.level`. */
-export const LEVEL_MAX = 9;
 /** The maximum number of partitions in one generation. */
 export const PARTITIONS_MAX = 64;
 /** The maximum number of generations of partitions that a queue has at one time. */

@@ -6,19 +6,10 @@
  * format in the Raft log or in files is used only when all members support it. If a newer peer sends a message of an
  * unknown kind anyway, that is logged once per connection.
  */
-import type { NodeId } from "@kqueuey/base";
+import { LEVEL_MAX, type NodeId } from "@kqueuey/base";
 
 /** The features of the levels from 2 up, in order. Each says that the node reads that level's formats. */
-const LEVELS: readonly string[] = [
-  "level-2",
-  "level-3",
-  "level-4",
-  "level-5",
-  "level-6",
-  "level-7",
-  "level-8",
-  "level-9",
-];
+const LEVELS = Array.from({ length: LEVEL_MAX - 1 }, (_, at) => `level-${at + 2}`);
 
 /**
  * The features of this version. A name is added together with the code that implements it, and is never reused. Every

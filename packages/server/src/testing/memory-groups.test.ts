@@ -1,5 +1,5 @@
 /** Tests the founding and placement of data groups on real engines. */
-import { groupId, must } from "@kqueuey/base";
+import { groupId, LEVEL_MAX, must } from "@kqueuey/base";
 import { DRAINED, LEAVING, ZONES } from "@kqueuey/replica";
 import { describe, expect, it } from "vitest";
 import { MemoryCluster } from "./memory-cluster.ts";
@@ -48,7 +48,7 @@ describe("a new cluster with data groups", () => {
     for (const node of cluster.nodes) {
       const data = [...node.engine.replicas()].filter(({ group }) => group > 0);
       expect(data.map(({ machine }) => [machine.level, machine.secret])).toEqual(
-        new Array(size).fill([9, secret]),
+        new Array(size).fill([LEVEL_MAX, secret]),
       );
     }
   });

@@ -3,7 +3,7 @@
  * with the state machine's decoder, so that a bug in that decoder shows up as a difference.
  */
 
-import { ByteReader, toHex } from "@kqueuey/base";
+import { ByteReader, LEVEL_MAX, toHex } from "@kqueuey/base";
 import { requestKeyOf } from "../workload/request-ids.ts";
 import {
   type AttributeChanges,
@@ -165,7 +165,7 @@ export interface AuditedEntry {
 
 const QUEUE_DEFAULT = 0xffff_ffff;
 const REVIVES = 0x8000_0000;
-const ENTRY_VERSION_MAX = 10;
+const ENTRY_VERSION_MAX = LEVEL_MAX + 1;
 const DEAD_LETTER_DELAY = 0xffff_ffff;
 const TASK_ID_BYTES = 16;
 /** Length of the hash that represents a message group, a deduplication id or an attempt id. */

@@ -2,7 +2,7 @@
  * Tests a rollback to an older version. The older version must not treat data in a newer format as corrupt, and must
  * leave that data intact for the newer version.
  */
-import { must, type NodeId } from "@kqueuey/base";
+import { LEVEL_MAX, must, type NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
 import { afterEach, expect, test, vi } from "vitest";
 import { SimCluster } from "../../src/cluster/cluster.ts";
@@ -13,7 +13,7 @@ import { Workload } from "../../src/workload/workload.ts";
  * A format version of checkpoint pages and log entries that only the mocked newer program knows. Such an entry is
  * identical to one of version `KNOWN` apart from its number, and such a page is that number followed by a real page.
  */
-const NEWER = 11;
+const NEWER = LEVEL_MAX + 2;
 const KNOWN = 2;
 const PAGE = 3;
 

@@ -11,6 +11,7 @@ import {
   between,
   type Crc32,
   equalBytes,
+  LEVEL_MAX,
   type NewerFormat,
   type NodeId,
   nodeId,
@@ -36,7 +37,7 @@ const MAGIC = 0x444e514b;
  * The newest format of the data directory as a whole. A version that does not know the format leaves the directory
  * untouched. The format follows the cluster's feature level; until that is raised, a rollback is possible.
  */
-export const DIRECTORY_FORMAT = 9;
+export const DIRECTORY_FORMAT: number = LEVEL_MAX;
 /** The first format in which groups are added and dropped. */
 export const GROUPS_FORMAT = 3;
 const FIRST_FORMAT = 1;

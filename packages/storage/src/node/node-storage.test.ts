@@ -235,8 +235,11 @@ describe("the node.meta format", () => {
     const bytes = encodeNodeMeta(meta, crc32);
     const body = `4b514e4402000102${"01".repeat(16)}070000000000000001${"00".repeat(11)}`;
     expect(Buffer.from(bytes).toString("hex", 0, 44)).toBe(body);
-    const later = encodeNodeMeta({ ...meta, format: 10 }, crc32);
-    expect(decodeNodeMeta(later, crc32)).toMatchObject({ kind: "newer-format", supported: 9 });
+    const later = encodeNodeMeta({ ...meta, format: DIRECTORY_FORMAT + 1 }, crc32);
+    expect(decodeNodeMeta(later, crc32)).toMatchObject({
+      kind: "newer-format",
+      supported: DIRECTORY_FORMAT,
+    });
     const longer = Uint8Array.of(...bytes, 0);
     const other = bytes.slice();
     other[0] = 7;

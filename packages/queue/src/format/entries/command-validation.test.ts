@@ -1,6 +1,6 @@
 /** Tests command validation, the stability of the command encoding, and the entry builder that batches commands. */
 import { crc32 } from "node:zlib";
-import { clusterTime, incarnation, logIndex, nodeId, wallTime } from "@kqueuey/base";
+import { clusterTime, incarnation, LEVEL_MAX, logIndex, nodeId, wallTime } from "@kqueuey/base";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { COMMAND_FORMS } from "../../../test/command-forms.ts";
@@ -211,7 +211,7 @@ describe("validateCommand", () => {
       { op: "fail", queue: 1, leases: [[1, 1, 0]], failure: "x".repeat(257) },
     ],
     ["a raise to feature level 1", { op: "raise", level: 1 }],
-    ["a raise to an unknown feature level", { op: "raise", level: 10 }],
+    ["a raise to an unknown feature level", { op: "raise", level: LEVEL_MAX + 1 }],
     ["a move rate over the maximum", { op: "startMove", queue: 1, task: 1, perSecond: 100_001 }],
     ["a tombstone without leases", { op: "tombstone", queue: 1, leases: [] }],
     ["an empty queue name", { op: "reserve", name: "" }],

@@ -19,10 +19,12 @@ import type {
   WallTimeMs,
 } from "@kqueuey/base";
 import { assert, ByteReader } from "@kqueuey/base";
+import { entryVersionOfLevel } from "../level-rules.ts";
 import {
   ENTRY_BYTES_MAX,
   ENTRY_COMMANDS_MAX,
   ENTRY_OPERATIONS_MAX,
+  LEVEL_MAX,
   MATCH_VECTOR_MAX,
 } from "../limits.ts";
 import { commandVersion } from "./command-spec.ts";
@@ -32,7 +34,7 @@ import { validateCommand } from "./command-validation.ts";
  * The newest entry version that this build supports. A replica that does not support an entry's version stops before
  * applying it instead of diverging from the others.
  */
-export const ENTRY_VERSION_MAX = 10;
+export const ENTRY_VERSION_MAX: number = entryVersionOfLevel(LEVEL_MAX);
 /** The size of the header, which precedes the first command. */
 export const ENTRY_HEADER_BYTES = 16;
 /** Entry flag: a match vector follows the commands. */

@@ -1,5 +1,5 @@
 /** Tests the functions that inspect parts of a checkpoint without loading it: version detection and queue counts. */
-import { groupId, logIndex } from "@kqueuey/base";
+import { groupId, LEVEL_MAX, logIndex } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { Driver } from "../../../test/driver.ts";
 import { UNIT_KIND, unitKey } from "../../state/units/units.ts";
@@ -9,7 +9,7 @@ import { hasQueueCounts, readQueueCounts } from "./queue-counts.ts";
 test("entries and units above the supported version are reported as newer", () => {
   // Update these when a unit gets a version that older builds cannot read.
   const newest = {
-    header: 10,
+    header: LEVEL_MAX + 1,
     queue: 32,
     catalogue: 16,
     page: 7,
@@ -25,11 +25,11 @@ test("entries and units above the supported version are reported as newer", () =
     const what = `checkpoint unit ${key}`;
     expect(newerUnit(key, Uint8Array.of(found))).toEqual({ what, found, supported });
   }
-  expect(newerEntry(logIndex(8), Uint8Array.of(10))).toBeUndefined();
-  expect(newerEntry(logIndex(8), Uint8Array.of(11))).toEqual({
+  expect(newerEntry(logIndex(8), Uint8Array.of(LEVEL_MAX + 1))).toBeUndefined();
+  expect(newerEntry(logIndex(8), Uint8Array.of(LEVEL_MAX + 2))).toEqual({
     what: "entry 8",
-    found: 11,
-    supported: 10,
+    found: LEVEL_MAX + 2,
+    supported: LEVEL_MAX + 1,
   });
 });
 

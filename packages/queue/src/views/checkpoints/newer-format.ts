@@ -5,13 +5,15 @@
  */
 import type { LogIndex, NewerFormat } from "@kqueuey/base";
 import { ENTRY_VERSION_MAX } from "../../format/entries/entry.ts";
+import { rulesOf } from "../../format/level-rules.ts";
+import { LEVEL_MAX } from "../../format/limits.ts";
 import { UNIT_KIND } from "../../state/units/units.ts";
 
 /**
  * The newest version that this build reads, by unit kind. Raise it whenever older builds could not read a new encoding.
  */
 const UNIT_VERSIONS_MAX: ReadonlyMap<number, number> = new Map([
-  [UNIT_KIND.header, 10],
+  [UNIT_KIND.header, rulesOf(LEVEL_MAX).headerVersion],
   [UNIT_KIND.queue, 32],
   [UNIT_KIND.catalogue, 16],
   [UNIT_KIND.page, 7],

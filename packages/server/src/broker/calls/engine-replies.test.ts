@@ -1,7 +1,7 @@
 /**
  * Tests how the broker handles engine replies: unexpected reply kinds, deleted queues, waiting receives and statistics.
  */
-import { encodeUtf8, must } from "@kqueuey/base";
+import { encodeUtf8, LEVEL_MAX, must } from "@kqueuey/base";
 import type { EngineReply } from "@kqueuey/replica";
 import { expect, test } from "vitest";
 import { brokerDefaults } from "../../../test/default-deps.ts";
@@ -223,7 +223,7 @@ test("queue statistics include the age of the oldest message and the dead-letter
   expect(await broker.clusterStatus(call)).toMatchObject({
     clusterId: "memory",
     leader: 1,
-    level: 9,
+    level: LEVEL_MAX,
     pausedQueues: [],
     nodes: [{ id: 1, healthy: true, conditions: [] }],
   });
