@@ -18,10 +18,10 @@ const LAST_RELEASES: readonly string[] = [
 ];
 
 /** The lowest feature level that this build serves. Older data is replayed, and then raised to this level. */
-export const LEVEL_MIN: number = LAST_RELEASES.length - 1;
+export const LEVEL_MIN: number = LAST_RELEASES.length;
 
 /** The highest feature level that this build supports. */
-export const LEVEL_MAX: number = LAST_RELEASES.length + 1;
+export const LEVEL_MAX: number = LEVEL_MIN + 1;
 
 /** Returns the last release whose highest feature level was `level`, which must be below `LEVEL_MAX`. */
 export function lastReleaseOf(level: number): string {

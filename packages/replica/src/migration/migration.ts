@@ -3,7 +3,7 @@
  * written, and each group's leader then raises the level (see group-maintenance.ts). Until this node has applied that
  * change in group 0, its calls wait and it is not ready. A new cluster starts at level 1, and takes the same path.
  */
-import { ByteWriter, type MonotonicMs } from "@kqueuey/base";
+import { ByteWriter, LEVEL_MIN, lastReleaseOf, type MonotonicMs } from "@kqueuey/base";
 import { encodeRaiseLevel, NO_REQUEST_ID, type QueueMachine } from "@kqueuey/queue";
 import type { SoftState } from "@kqueuey/raft";
 import type { NodeStorage } from "@kqueuey/storage";
@@ -11,7 +11,7 @@ import type { EngineRequest } from "../api/engine-request.ts";
 import type { NodeEvents } from "../api/node-config.ts";
 
 const REQUEST_EVERY_MS = 1_000;
-const CHANGES = "releases before 1.1.0 can no longer open this data";
+const CHANGES = `releases up to ${lastReleaseOf(LEVEL_MIN - 1)} can no longer open this data`;
 /** Data from below this level also gets the wider meaning of the right `send`. */
 const SEND_RIGHT_LEVEL = 6;
 const SEND_RIGHT_CHANGE =

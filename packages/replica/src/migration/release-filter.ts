@@ -2,15 +2,15 @@
  * Keeps a node apart from peers whose release is too old for the lowest feature level that this node serves. Such a
  * peer could not read this node's log entries, and as a leader it would serve clients by the rules of an old level.
  */
-import type { NodeId } from "@kqueuey/base";
+import { lastReleaseOf, type NodeId } from "@kqueuey/base";
 import { LEVEL_MIN } from "@kqueuey/queue";
 import type { NodeEvents } from "../api/node-config.ts";
 import type { Net } from "../api/ports.ts";
 import { highestLevel } from "../wire/features.ts";
 import { decodeFrame, isFeaturesFrame, isReplicationFrame, isStatusFrame } from "../wire/frame.ts";
 
-/** The first release that supports `LEVEL_MIN`. */
-const OLDEST_PEER_RELEASE = "1.1.0";
+/** The previous release, from which a rolling upgrade works. */
+const OLDEST_PEER_RELEASE = lastReleaseOf(LEVEL_MIN);
 /**
  * Release 0.1.0 reports no features, so it is recognised by this many status frames without them. Later releases repeat
  * their features with at least every fourth status, and one such report may be lost.

@@ -560,16 +560,6 @@ test("a failure's reason follows its message, and is ignored if it is unknown", 
   expect(REPLY.decode(withReason("from-a-newer-node"))).toEqual(plain);
 });
 
-test.each([
-  ["a node has no memory left", "memory-full"],
-  ["a node's memory is almost full", "memory-full"],
-  ["the backlog of the topic has reached its share of a node's memory", "backlog-full"],
-  ["queue memory has reached its maximum", undefined],
-])("the failure %j from release 1.1.0 gets the reason %s", (message, reason) => {
-  const plain = { kind: "failed", code: "THROTTLED", message } as const;
-  expect(REPLY.decode(encodeReply(plain))).toEqual({ ...plain, reason });
-});
-
 test("a reply with an invalid enum value is rejected", () => {
   const reserved = { kind: "reserved", group: groupId(0), placement: 0, state: "active" } as const;
   const outcome = { ...reserved, queueId: queueId(1), created: true, replayed: false };

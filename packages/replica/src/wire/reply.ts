@@ -31,7 +31,6 @@ import {
   failure,
   type SentMessage,
 } from "../api/engine-request.ts";
-import { inferReason } from "../api/memory-failure.ts";
 import { decodeGranted, encodeGranted } from "./grant.ts";
 import { INSPECT_RESULT } from "./inspect.ts";
 import { JOB_COUNTS, JOB_RESULT, SCHEDULE } from "./jobs.ts";
@@ -168,7 +167,7 @@ function decodeFailure(reader: ByteReader): Failure | undefined {
   const stated = reader.remaining > 0 ? reader.text() : undefined;
   if (!isErrorCode(code) || stated === "") return undefined;
   const reason = FAILURE_REASONS.find((each) => each === stated);
-  return failure(code, message, reason ?? inferReason(message));
+  return failure(code, message, reason);
 }
 
 function encodeSentEach(writer: ByteWriter, messages: readonly SentMessage[]): void {

@@ -51,7 +51,7 @@ export class WorkQueries {
     this.#deps = deps;
   }
 
-  /** The query `workers` is the form of `work` below feature level 9. */
+  /** A node of release 1.3.0 sends `workers` instead of `work` while it starts and does not know the level. */
   execute(query: WorkQuery | { kind: "workers"; queueId: QueueId }): InspectResult {
     this.#roster.estimates.advance(this.#deps.clusterNow());
     if (query.kind === "groupWorkers") return this.#groupWorkers(query.afterQueue, query.afterName);

@@ -67,7 +67,7 @@ export interface PeekedMessage {
   readonly job?: JobDetails | undefined;
   /** Set for the state "finished". */
   readonly finished?: FinishedDetails | undefined;
-  /** Set for a message in flight, from feature level 9. */
+  /** Set for a message in flight. */
   readonly heldBy?: JobHolder | undefined;
 }
 
@@ -135,7 +135,7 @@ export interface Explanation {
   readonly remainingMs: number | undefined;
   /** The id of the earlier message in the same FIFO group that blocks this message. */
   readonly blockedBy: string | undefined;
-  /** Set for a message in flight, from feature level 9. */
+  /** Set for a message in flight. */
   readonly heldBy?: JobHolder | undefined;
   readonly deadLetterQueue: string | undefined;
   /** Absent if the message has no job options and no recorded attempts, or if the caller may not read it. */

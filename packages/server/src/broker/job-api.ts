@@ -47,7 +47,7 @@ export interface Completion {
   readonly receiptHandle: string;
   /** It is discarded unless the message was sent with `keepResultMs`. */
   readonly result?: Uint8Array | undefined;
-  /** Replaces `result` with the reason why there is none. It is ignored below feature level 9. */
+  /** Replaces `result` with the reason why there is none. */
   readonly omissionReason?: string | undefined;
   readonly messages: readonly FollowUpMessage[];
 }

@@ -10,9 +10,9 @@ import { BEFORE_GROUPS, migrate, receiveOld, restartAll } from "../../test/old-d
 import { context, message } from "../../test/partition-bench.ts";
 import { openLiveBackup } from "../backup/live-backup.ts";
 import { restoreCluster } from "../backup/testing/group-backups.ts";
-import { servedLevel } from "../members/feature-level.ts";
 import type { MemoryCluster } from "../testing/memory-cluster.ts";
 import type { Broker } from "./broker.ts";
+import { servedLevel } from "./calls/call-engine.ts";
 import { RequestIds } from "./calls/request-ids.ts";
 import { digestOf } from "./messages/digests.ts";
 

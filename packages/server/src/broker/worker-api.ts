@@ -1,8 +1,8 @@
 /** The lists of workers that the broker returns. They mirror inspect.proto, which describes the fields. */
-import type { ListedWorker, Outcomes, RunningJob, WorkerActivity } from "@kqueuey/replica";
+import type { Outcomes, RunningJob, WorkerActivity } from "@kqueuey/replica";
 
-/** A worker. Below feature level 9, it has only the fields of `ListedWorker`. */
-export type QueueWorker = ListedWorker & Partial<WorkerActivity> & { readonly queues?: string[] };
+/** A worker. */
+export type QueueWorker = WorkerActivity & { readonly queues?: string[] };
 
 /** The recent attempts and crashes of a host, or of all hosts. */
 export interface HostWork extends Omit<Outcomes, "failedAgoMs"> {

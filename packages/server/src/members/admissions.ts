@@ -2,7 +2,7 @@
 import { type NodeId, nodeId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import { LEAVING, REMOVED } from "@kqueuey/replica";
-import { servedLevel } from "./feature-level.ts";
+import { servedLevel } from "../broker/calls/call-engine.ts";
 import type { Invitation, Invitations } from "./invitations.ts";
 import type { MemberChanges } from "./member-changes.ts";
 import type { NodeSecurity } from "./node-security.ts";

@@ -1,7 +1,7 @@
 /** Reports and raises the feature level. See docs/internals/levels.md. */
 import { ByteWriter, type NodeId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import { encodeRaiseLevel, LEVEL_MIN, NO_REQUEST_ID } from "@kqueuey/queue";
+import { encodeRaiseLevel, NO_REQUEST_ID } from "@kqueuey/queue";
 import { highestLevel, METADATA_GROUP, type NodeEngine } from "@kqueuey/replica";
 import { callEngine } from "../broker/calls/engine-call.ts";
 
@@ -13,14 +13,6 @@ export interface LevelView {
   readonly next: number | undefined;
   /** The members that block the upgrade because they run an older version or are unreachable. */
   readonly missing: readonly number[];
-}
-
-/**
- * Returns the level at which this node serves calls. Its replica of group 0 is at a lower level while a cluster starts
- * or migrates, but calls wait until that has ended, so a client must not fall back to the calls of an older server.
- */
-export function servedLevel(engine: Pick<NodeEngine, "replica">): number {
-  return Math.max(LEVEL_MIN, engine.replica(METADATA_GROUP)?.machine.level ?? LEVEL_MIN);
 }
 
 /** Returns the level that group 0 has stored, and the next one that the members support. */

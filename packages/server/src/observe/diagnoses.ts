@@ -15,8 +15,6 @@ const LOST_MESSAGES_MAX = 1_000;
 const NAMED_PART_MIN = 1 / 50;
 /** The conditions that affect every replica on the node, unless they name their groups. */
 const NODE_WIDE: readonly ConditionName[] = ["disk.full", "memory.short", "storage.corrupt"];
-/** Below this level, a node of release 1.1 could forward workers' names to a caller that may not see them. */
-const WORKER_NAMES_LEVEL = 9;
 
 /** The components from which the diagnoses are derived. */
 export interface DiagnosisSources {
@@ -51,12 +49,7 @@ function findMissingQueues(
 ): readonly Diagnosis[] {
   const metadata = engine.replica(METADATA_GROUP)?.machine;
   if (metadata === undefined) return [];
-  const polls = refusals.missingQueues.list(
-    nowMs,
-    (name) => metadata.findQueue(name)?.state === "active",
-  );
-  if (metadata.level >= WORKER_NAMES_LEVEL) return polls;
-  return polls.map(({ missingQueue }) => ({ missingQueue }));
+  return refusals.missingQueues.list(nowMs, (name) => metadata.findQueue(name)?.state === "active");
 }
 
 /** Names the largest queues when memory is low. A queue that is refused may be small, and only fill one of them. */

@@ -4,7 +4,7 @@
  */
 
 import type { GroupId } from "@kqueuey/base";
-import { firstLevelWith, type QueueMachine } from "@kqueuey/queue";
+import { firstLevelWith, LEVEL_MIN, type QueueMachine } from "@kqueuey/queue";
 import { METADATA_GROUP, type NodeEngine } from "@kqueuey/replica";
 
 /** The state of a replica that a call reads without asking the leader. It may be stale. */
@@ -28,10 +28,18 @@ export interface CallEngine
   replica(group: GroupId): LocalReplica | undefined;
 }
 
+/**
+ * Returns the level at which this node serves calls. Its replica of group 0 is at a lower level while a cluster starts
+ * or migrates, but calls wait until that has ended, so a client must not fall back to the calls of an older server.
+ */
+export function servedLevel(engine: Pick<CallEngine, "replica">): number {
+  return Math.max(LEVEL_MIN, engine.replica(METADATA_GROUP)?.machine.level ?? LEVEL_MIN);
+}
+
 /** Whether this node knows that the cluster has reached the feature level that introduces a rule. */
 export function hasReached(
   engine: Pick<CallEngine, "replica">,
   rule: Parameters<typeof firstLevelWith>[0],
 ): boolean {
-  return (engine.replica(METADATA_GROUP)?.machine.level ?? 0) >= firstLevelWith(rule);
+  return servedLevel(engine) >= firstLevelWith(rule);
 }

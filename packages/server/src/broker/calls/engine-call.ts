@@ -5,7 +5,7 @@
 import type { GroupId } from "@kqueuey/base";
 import { must } from "@kqueuey/base";
 import { type ErrorDetails, KQueueyError } from "@kqueuey/contract";
-import type { RejectionReason } from "@kqueuey/queue";
+import { LEVEL_MAX, type RejectionReason } from "@kqueuey/queue";
 import type {
   EngineReply,
   EngineRequest,
@@ -211,6 +211,12 @@ export function isNothingStored(error: unknown): error is KQueueyError {
 /** Creates the QUEUE_NOT_FOUND error for `queue`. The command line rewrites its text, so the start must not change. */
 export function queueNotFound(queue: string): KQueueyError {
   return new KQueueyError("QUEUE_NOT_FOUND", `queue ${queue} does not exist: create it first`);
+}
+
+/** Creates the error for an action that needs the newest feature level, which the cluster has not reached. */
+export function levelTooLow(action: string): KQueueyError {
+  const text = `${action} requires feature level ${LEVEL_MAX}: upgrade all nodes, then run kqueuey cluster upgrade`;
+  return new KQueueyError("UNSUPPORTED", text);
 }
 
 /** Creates the error for a reply of the wrong kind, which means that the nodes disagree about the protocol. */

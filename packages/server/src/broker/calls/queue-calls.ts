@@ -4,21 +4,22 @@
  */
 import type { GroupId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import type {
-  GrantedOutcome,
-  Outcome,
-  QueueAttributes,
-  RejectionReason,
-  RequestId,
-} from "@kqueuey/queue";
 import {
   COMMAND,
   claimedFingerprint,
+  commandLevel,
+  commandSpec,
+  type GrantedOutcome,
   hashAtPartition,
   isKeyHash,
+  LEVEL_MAX,
   LEVEL_MIN,
   MOVED_SEQUENCE,
+  type Outcome,
   PARTITIONED,
+  type QueueAttributes,
+  type RejectionReason,
+  type RequestId,
   routeOfKey,
 } from "@kqueuey/queue";
 import type { EngineRequest, NodeEngine } from "@kqueuey/replica";
@@ -26,12 +27,13 @@ import { METADATA_GROUP } from "@kqueuey/replica";
 import type { Host } from "../../host/host-port.ts";
 import type { CallContext } from "../broker.ts";
 import type { CallSignal } from "../call-signal.ts";
-import type { CallEngine } from "./call-engine.ts";
+import { type CallEngine, servedLevel } from "./call-engine.ts";
 import { ClusterSecret } from "./cluster-secret.ts";
 import {
   AppliedToDeletedQueueError,
   callEngine,
   ignoreNotFound,
+  levelTooLow,
   OutdatedLocationError,
   queueNotFound,
   rejectionError,
@@ -301,6 +303,7 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
     { group, mustNotWait }: Target & Pick<MessageRequest, "mustNotWait">,
     command: Uint8Array,
   ): Promise<CommandOutcome> {
+    if (!this.#knowsLevelOf(command)) await this.#requireLevelOf(context, command);
     // A move task is named after the request id that started it, so that id cannot be replaced.
     const isFirstTry = isFirstTryAt(group, context) && command[0] !== COMMAND.startMove;
     const { signal: caller, isRetry } = context;
@@ -308,6 +311,18 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
     const reply = await callEngine(this.engine, group, request, this.host);
     if (reply.kind !== "outcome") throw unexpectedReply(reply);
     return reply.outcome;
+  }
+
+  /** Returns true if this node knows that every member can read the command. */
+  #knowsLevelOf(command: Uint8Array): boolean {
+    const level = servedLevel(this.engine);
+    return level === LEVEL_MAX || commandLevel(commandSpec(command), command) <= level;
+  }
+
+  /** The level may have been raised through another node just now, so this node catches up before it refuses. */
+  async #requireLevelOf({ signal }: CallContext, command: Uint8Array): Promise<void> {
+    await callEngine(this.engine, METADATA_GROUP, { kind: "catchUp", caller: signal });
+    if (!this.#knowsLevelOf(command)) throw levelTooLow("this call");
   }
 }
 

@@ -187,13 +187,12 @@ test("a leaseholder still asks the leader for a queue whose messages are in grou
 });
 
 test.for([
-  { pinnedLevel: 8, code: "STORAGE_FULL", successor: "THROTTLED" },
-  { pinnedLevel: 9, code: "STORAGE_FULL", successor: "THROTTLED" },
-  { pinnedLevel: 9, code: "UNSUPPORTED", successor: "effective" },
+  { code: "STORAGE_FULL", successor: "THROTTLED" },
+  { code: "UNSUPPORTED", successor: "effective" },
 ] as const)(
-  "at level $pinnedLevel, a later entry for the slot of one that fails with $code is $successor",
-  async ({ pinnedLevel, code, successor }) => {
-    const bench = await new Bench({ pinnedLevel }).setUp();
+  "a later entry for the slot of one that fails with $code is $successor",
+  async ({ code, successor }) => {
+    const bench = await new Bench().setUp();
     const toSlot = (body: string, slot = "s") => ({
       queue: "next",
       message: message(body, { job: { slot } }),
@@ -234,23 +233,17 @@ test("entries for one FIFO group are stored in order without a commit for each",
   expect(await bench.texts("next.fifo")).toEqual(bodies);
 });
 
-test.each([
-  [8, undefined],
-  [9, "€".repeat(85)],
-])(
-  "at level %i, a completion with an omission reason takes effect, and only level 9 stores the reason",
-  async (pinnedLevel, failure) => {
-    const bench = await new Bench({ pinnedLevel }).setUp();
-    const id = await bench.sendOne("q", "job", { job: { keepResultMs: 60_000 } });
-    const { receiptHandle } = await bench.receiveOne("q");
-    const entry = { receiptHandle, omissionReason: "€".repeat(100), messages: [TO_QUEUE] };
-    expect(outcomesOf(await bench.completeAll([{ requestId: "id", ...entry }]))).toEqual([
-      "effective",
-    ]);
-    expect(await bench.result("q", id)).toEqual({ status: "done", failure });
-    expect(await bench.texts("next")).toEqual(["follow-up"]);
-  },
-);
+test("a completion with an omission reason takes effect, and stores the reason", async () => {
+  const bench = await new Bench().setUp();
+  const id = await bench.sendOne("q", "job", { job: { keepResultMs: 60_000 } });
+  const { receiptHandle } = await bench.receiveOne("q");
+  const entry = { receiptHandle, omissionReason: "€".repeat(100), messages: [TO_QUEUE] };
+  expect(outcomesOf(await bench.completeAll([{ requestId: "id", ...entry }]))).toEqual([
+    "effective",
+  ]);
+  expect(await bench.result("q", id)).toEqual({ status: "done", failure: "€".repeat(85) });
+  expect(await bench.texts("next")).toEqual(["follow-up"]);
+});
 
 test.each([LEVEL_MIN, LEVEL_MAX])(
   "at level %i, a result that looks like an omission reason is returned unchanged",

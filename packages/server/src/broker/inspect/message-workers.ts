@@ -2,7 +2,6 @@
 import { KQueueyError } from "@kqueuey/contract";
 import type { CallContext } from "../call-context.ts";
 import { CallAborter } from "../call-signal.ts";
-import { hasReached } from "../calls/call-engine.ts";
 import type { Holder } from "../calls/holders.ts";
 import { inspect } from "../calls/message-finder.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
@@ -26,7 +25,7 @@ export async function withWorkers<T extends Message>(
     failedAtMs: job?.attempts.map(({ failedAtMs }) => failedAtMs) ?? [],
   }));
   const hasWorkers = sought.some(({ sequence, failedAtMs }) => sequence + failedAtMs.length > 0);
-  if (!hasWorkers || !hasReached(calls.engine, "marksWorkerLeases")) return messages;
+  if (!hasWorkers) return messages;
   const signal = new CallAborter();
   calls.host.after(LOOKUP_MS_MAX, () => signal.abort());
   const lookups = holders.map(async ({ group, queueId }) => {

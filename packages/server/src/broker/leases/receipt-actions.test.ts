@@ -98,28 +98,22 @@ test("each receipt in a batch gets its own timeout, delay and result", async () 
   expect(show(await actions.tombstone(call, "q", [BAD]))).toEqual(["RECEIPT_INVALID"]);
 });
 
-test.each([
-  { pinnedLevel: 8, count: 0 },
-  { pinnedLevel: 9, count: 3 },
-])(
-  "at level $pinnedLevel, three calls with a report send $count reports",
-  async ({ pinnedLevel, count }) => {
-    const { broker, node } = new MemoryCluster({ pinnedLevel });
-    await broker.createQueue(call, "q", { attributes: {}, extra: {}, tags: {} });
-    await broker.send(call, "q", [{ body: encodeUtf8("job"), attributes: [] }]);
-    const spy = new EngineSpy(node.engine);
-    const report = { host: "web-1", uptimeMs: 1, concurrency: 1, aborted: 0 };
-    const { messages } = await broker.receive(call, "q", { maxMessages: 1, report });
-    const entries = messages.map(({ receiptHandle }) => ({
-      receiptHandle,
-      visibilityTimeoutMs: 5_000,
-      runningMs: 1,
-    }));
-    expect(show(await broker.extend(call, "q", entries, { report }))).toEqual(["done"]);
-    expect(await broker.extend(call, "q", [], { report })).toEqual([]);
-    expect(spy.take().filter(({ kind }) => kind === "report")).toHaveLength(count);
-  },
-);
+test("three calls with a report send three reports", async () => {
+  const { broker, node } = new MemoryCluster();
+  await broker.createQueue(call, "q", { attributes: {}, extra: {}, tags: {} });
+  await broker.send(call, "q", [{ body: encodeUtf8("job"), attributes: [] }]);
+  const spy = new EngineSpy(node.engine);
+  const report = { host: "web-1", uptimeMs: 1, concurrency: 1, aborted: 0 };
+  const { messages } = await broker.receive(call, "q", { maxMessages: 1, report });
+  const entries = messages.map(({ receiptHandle }) => ({
+    receiptHandle,
+    visibilityTimeoutMs: 5_000,
+    runningMs: 1,
+  }));
+  expect(show(await broker.extend(call, "q", entries, { report }))).toEqual(["done"]);
+  expect(await broker.extend(call, "q", [], { report })).toEqual([]);
+  expect(spy.take().filter(({ kind }) => kind === "report")).toHaveLength(3);
+});
 
 test("an expired lease is stale, and a lease cannot be extended beyond twelve hours", async () => {
   const { cluster, broker, actions } = await setUp(1);

@@ -24,7 +24,6 @@ import type {
   ReceiptResult,
   ReceiptRun,
 } from "../broker.ts";
-import { hasReached } from "../calls/call-engine.ts";
 import type { Holder } from "../calls/holders.ts";
 import type { CommandOutcome, MessageCalls } from "../calls/queue-calls.ts";
 import type { QueueLocation } from "../calls/queue-directory.ts";
@@ -38,8 +37,6 @@ import {
   type ReceiptCommand,
   releaseOf,
   stackTraces,
-  withoutClaim,
-  withoutCrash,
 } from "./receipt-commands.ts";
 import { reportHoldersOf, sendReport, startReport } from "./worker-reports.ts";
 
@@ -123,15 +120,7 @@ export class ReceiptActions {
       });
       startReport(engine, context, holder, { leases, ...details });
     };
-    const action = extensionOf(entries, revives);
-    if (!entries.some(({ isClaim }) => isClaim))
-      return this.#settle(context, queue, action, report);
-    // This node may not know yet that the level has risen, so only the leader may drop a claim. A leader of release
-    // 1.1.0 cannot read one, which proves that no lease needs it.
-    return this.#settle(context, queue, action, report).catch((error: unknown) => {
-      if (!KQueueyError.is(error) || error.code !== "MALFORMED_REQUEST") throw error;
-      return this.#settle(context, queue, extensionOf(entries.map(withoutClaim), revives));
-    });
+    return this.#settle(context, queue, extensionOf(entries, revives), report);
   }
 
   release(
@@ -139,9 +128,8 @@ export class ReceiptActions {
     queue: string,
     entries: readonly LeaseRelease[],
   ): Promise<readonly ReceiptResult[]> {
-    const countsCrashes = hasReached(this.#calls.engine, "marksWorkerLeases");
     const release = (): Promise<readonly ReceiptResult[]> =>
-      this.#settle(context, queue, releaseOf(countsCrashes ? entries : entries.map(withoutCrash)));
+      this.#settle(context, queue, releaseOf(entries));
     const traced = entries.filter(({ stack }) => stack !== undefined);
     if (traced.length === 0 || !this.#keepsHistory(queue)) return release();
     // A stack trace is never a reason to keep a message leased, so the release follows whatever the outcome.

@@ -41,8 +41,8 @@ export interface ReceiptCommand {
   readonly leases: readonly LeaseReference[];
 }
 
-/** Returns an extension as a node of release 1.1.0 sees it. A retry must have the same content on such a node. */
-export function withoutClaim(entry: LeaseExtension): LeaseExtension {
+/** Returns an extension without its claim, which a request id does not cover in any release. */
+function withoutClaim(entry: LeaseExtension): LeaseExtension {
   return entry.isClaim ? { ...entry, isClaim: undefined } : entry;
 }
 
@@ -51,8 +51,8 @@ function contentOfExtension({ runningMs: _, ...entry }: LeaseExtension): LeaseEx
   return withoutClaim(entry);
 }
 
-/** Returns a release as a node of release 1.1.0 sees it. */
-export function withoutCrash(entry: LeaseRelease): LeaseRelease {
+/** Returns a release without its crash, which a request id does not cover in any release. */
+function withoutCrash(entry: LeaseRelease): LeaseRelease {
   return entry.isCrash ? { ...entry, isCrash: undefined } : entry;
 }
 
@@ -170,7 +170,7 @@ function jobRelease(entries: readonly LeaseRelease[]): ReceiptAction {
   return {
     action: "releaseJobs",
     handles: entries.map((entry) => entry.receiptHandle),
-    // A retry must have the same content on a node of release 1.1.0, which leaves out the batch caps.
+    // A retry must have the same request id on a node of the previous release, so it does not cover the batch caps.
     content: entries.map(({ batchCap: _, ...entry }) => withoutCrash(entry)),
     validate: (position) => validateJobRelease(entryAt(position)),
     encode: (writer, command, positions) => {

@@ -8,7 +8,6 @@ import { commandForPartition, encodeReceive } from "@kqueuey/queue";
 import { type Granted, receivePrecondition, undoGrantCommand } from "@kqueuey/replica";
 import { sleep } from "../../host/host-port.ts";
 import type { CallContext, Delivery, ReceiveOptions } from "../broker.ts";
-import { hasReached } from "../calls/call-engine.ts";
 import {
   callEngine,
   queueNotFound,
@@ -74,13 +73,11 @@ export class Receiver {
   async receive(caller: CallContext, queue: string, options: ReceiveOptions): Promise<Delivery> {
     const { bytes: secret, receipts } = this.#calls.secret.get();
     const startedMs = this.#calls.host.monotonicMs();
-    const claimsLastAttempts =
-      options.claimsLastAttempts === true && hasReached(this.#calls.engine, "marksWorkerLeases");
-    // A node of release 1.1.0 cannot read a role. A FIFO receive is not limited, because it takes whole message groups.
+    const claimsLastAttempts = options.claimsLastAttempts === true;
+    // A FIFO receive is not limited, because it takes whole message groups.
     const hasRole =
       options.pollRole === "replay" || (options.pollRole !== undefined && !queue.endsWith(".fifo"));
-    const role =
-      hasRole && hasReached(this.#calls.engine, "marksWorkerLeases") ? options.pollRole : undefined;
+    const role = hasRole ? options.pollRole : undefined;
     return this.#calls.onCurrentQueue(caller, queue, async (location, context) => {
       if (options.report !== undefined) {
         for (const holder of reportHoldersOf(location, options))

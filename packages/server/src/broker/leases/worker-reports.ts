@@ -6,7 +6,7 @@ import { routeOfRequestId } from "@kqueuey/contract";
 import { WORKER_BYTES_MAX } from "@kqueuey/queue";
 import type { ReportRequest } from "@kqueuey/replica";
 import type { CallContext, WorkerDetails } from "../broker.ts";
-import { type CallEngine, hasReached } from "../calls/call-engine.ts";
+import type { CallEngine } from "../calls/call-engine.ts";
 import { callEngine } from "../calls/engine-call.ts";
 import { type Holder, holdersOf, holdersOnRoute } from "../calls/holders.ts";
 import type { QueueLocation } from "../calls/queue-directory.ts";
@@ -38,14 +38,13 @@ export function reportHoldersOf(
   return isNew ? holdersOf(location) : holdersOnRoute(location, routeOfRequestId(worker));
 }
 
-/** Sends a report to one leader. It does nothing below feature level 9. */
+/** Sends a report to one leader. */
 export async function sendReport(
   engine: CallEngine,
   context: CallContext,
   { group, queueId }: Holder,
   details: WorkerDetails & Partial<Pick<ReportRequest, "leases">>,
 ): Promise<void> {
-  if (!hasReached(engine, "marksWorkerLeases")) return;
   const { report, leases = [] } = details;
   await callEngine(engine, group, {
     kind: "report",

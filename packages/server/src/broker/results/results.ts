@@ -11,7 +11,6 @@ import { mayHaveReturned, RESULTS_BYTES_MAX } from "@kqueuey/replica";
 import type { Host } from "../../host/host-port.ts";
 import type { CallContext } from "../call-context.ts";
 import { withChildSignal } from "../call-signal.ts";
-import { hasReached } from "../calls/call-engine.ts";
 import { callEngine, queueNotFound, unexpectedReply } from "../calls/engine-call.ts";
 import { findMessage, parseMessageId, type QueueCall } from "../calls/message-finder.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
@@ -45,8 +44,7 @@ export async function readResults(
     withChildSignal(context.signal, (signal) => {
       const call = { context: { ...context, signal }, queue, location };
       if (query.slot !== undefined) return lookUpSlot(calls, call, query, query.slot);
-      const isBatch = messages.length > 1 && location.partitions === undefined;
-      if (isBatch && hasReached(calls.engine, "batchesResultWaits"))
+      if (messages.length > 1 && location.partitions === undefined)
         return lookUpBatch(calls, call, query, messages);
       const lookups = messages.map((message) => lookUp(calls, call, query, message));
       return firstResults(calls.host, lookups);

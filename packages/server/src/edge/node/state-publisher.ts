@@ -2,9 +2,9 @@
 
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { createChangeCounter } from "../../auth/setting-changes.ts";
+import { servedLevel } from "../../broker/calls/call-engine.ts";
 import { clusterIdentity } from "../../broker/settings/cluster-identity.ts";
 import { repeat } from "../../host/host-port.ts";
-import { servedLevel } from "../../members/feature-level.ts";
 import type { NodeState } from "../protocol.ts";
 import type { NodeServices } from "./node-services.ts";
 
