@@ -3,14 +3,15 @@
 import type { ExtendOptions, ReleaseOptions } from "../api/types.ts";
 import { offers } from "../compatibility/feature-levels.ts";
 import { warnProgressUnsupported } from "../compatibility/progress-warning.ts";
-import { failureText } from "../failures/failure-text.ts";
+import { failureText, storedReason } from "../failures/failure-text.ts";
 import { warnOnce } from "../validation/unknown-options.ts";
 import type { OperationArguments } from "./receipt-operation.ts";
 
 /** Returns the arguments of a release. */
 export function releaseArguments(options: ReleaseOptions): OperationArguments {
   const { delayMs: ms = 0, holdGroupMs, useRetryPolicy: usesRetryPolicy } = options;
-  return { ms, holdGroupMs, usesRetryPolicy, failure: textOf("error", options.error) };
+  const text = textOf("error", options.error);
+  return { ms, holdGroupMs, usesRetryPolicy, failure: text && storedReason(text) };
 }
 
 /** Returns the arguments of an extension. */

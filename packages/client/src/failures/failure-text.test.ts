@@ -1,7 +1,9 @@
 /** Tests the text that is stored as `lastError`: it identifies the error and contains no secrets. */
 import { expect, test } from "vitest";
+import { startJobCluster } from "../../test/job-cluster.ts";
+import { DeadLetter, type MessageHandler, type WorkOptions } from "../index.ts";
 import { startTestCluster } from "../testing/index.ts";
-import { FAILURE_BYTES_MAX, failureText } from "./failure-text.ts";
+import { FAILURE_BYTES_MAX, failureText, storedReason } from "./failure-text.ts";
 
 const REFUSED = new Error("connect ECONNREFUSED 127.0.0.1:3000");
 
@@ -23,9 +25,49 @@ test.each([
   [new Error("postgres://shop:pa55@db/orders is down"), "Error: postgres://…@db/orders is down"],
   [new Error("401 for Bearer eyJhbGciOi.J9-_x"), "Error: 401 for Bearer …"],
   [new Error('{"password": "hunter2", "n": 1}'), 'Error: {"password": "…", "n": 1}'],
-  [new Error("GET /x?page=2&api_key=abc&sort=up"), "Error: GET /x?page=2&api_key=…&sort=up"],
+  [new Error("GET /x?page=2&api_key=abc&sort=up"), "Error: GET /x?…"],
 ])("the error %s is stored as one redacted line", (error, text) => {
   expect(failureText(error)).toBe(text);
+});
+
+test.each([
+  ["amqp://mail:a@b/c@broker/main is down", "amqp://…@broker/main is down"],
+  ["redis://:a?b@cache is down", "redis://… is down"],
+  [`mysql://mail:${"x".repeat(2_000)}@db`, "mysql://…"],
+  ["https://mail:a@files.test/1?SIGNED failed", "https://…@files.test/1?… failed"],
+  ["https://files.test/1?to=a@b.test&code=x failed", "https://… failed"],
+  ["env MAIL_SECRET_KEY=x DB_PASS=y run", "env MAIL_SECRET_KEY=… DB_PASS=… run"],
+  ["Host=db;Pwd=x;AccountKey=y==;Port=1", "Host=db;Pwd=…;AccountKey=…;Port=1"],
+  [`{"token": "a \\" b", 'secret': 'c d'}`, `{"token": "…", 'secret': '…'}`],
+  ['{\\"password\\":\\"a b\\"}', '{\\"password\\":\\"…"}'],
+  ["Cookie: a=1; session=2", "Cookie: …"],
+  ["dump --password x --all", "dump --password … --all"],
+])("the secret in %s is redacted, and a second pass changes nothing", (text, stored) => {
+  expect(storedReason(text)).toBe(stored);
+  expect(storedReason(stored)).toBe(stored);
+});
+
+test.each([
+  "http://127.0.0.1:3000/jobs and http://[::1]:80, or https://files.test: refused",
+  "at file:///app/node_modules/@scope/mail/index.js:7:3",
+  "TokenExpiredError: duplicate key: 7. Is the server running?",
+])("%s has no secret and is stored unchanged", (text) => {
+  expect(storedReason(text)).toBe(text);
+});
+
+const LEAK = "no route to amqp://mail:s3cret@broker";
+const throwing = (error: Error) => () => Promise.reject(error);
+test.for<[string, MessageHandler, WorkOptions?]>([
+  ["a DeadLetter", throwing(new DeadLetter(LEAK))],
+  ["errorText", throwing(new Error("failed")), { errorText: () => LEAK }],
+  ["a release", (message) => message.release({ error: LEAK })],
+])("the reason from %s is redacted", async ([, handler, options]) => {
+  const { kq, client, queue } = await startJobCluster({ attempts: 1 });
+  await queue.send("x");
+  queue.work(handler, { onError: () => undefined, ...options });
+  await kq.advance("1m");
+  const [dead] = await client.queue("q.dead").receive();
+  expect(dead?.lastError).toBe("no route to amqp://…@broker");
 });
 
 test("a long error is truncated at a character boundary", () => {

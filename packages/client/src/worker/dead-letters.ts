@@ -15,10 +15,8 @@ import type { Timers } from "../api/transport.ts";
 import type { WorkOptions } from "../api/types.ts";
 import { offers } from "../compatibility/feature-levels.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
-import { truncateFailure } from "../failures/failure-text.ts";
+import { storedReason } from "../failures/failure-text.ts";
 
-/** The maximum length of the reason in a copy. */
-const REASON_MAX = 1_024;
 const NO_REASON = "no reason given";
 const ATTRIBUTES_MAX = 10;
 /** How long the cached dead-letter policy may be used: one minute in `isLastAttempt`, and five seconds in `prepare`. */
@@ -27,7 +25,7 @@ const POLICY_FRESH_AGE_MS = 5_000;
 
 /**
  * Throw this from a handler to skip all remaining retries. The message moves to the dead-letter queue at once, with the
- * error's message as its `lastError`. SQS clients see the reason in the attribute `DeadLetterReason`.
+ * error's redacted message as its `lastError`. SQS clients see the reason in the attribute `DeadLetterReason`.
  *
  * ```ts
  * import { createClient, DeadLetter } from "@kqueuey/client";
@@ -154,7 +152,7 @@ export function deadLetterReason(
 
 /** Returns a reason in the form in which the cluster stores it. */
 export function finalReason(reason: string): string {
-  return truncateFailure(reason) || NO_REASON;
+  return storedReason(reason) || NO_REASON;
 }
 
 function copyOf(message: DeliveredMessage, reason: string): NewMessage {
@@ -163,7 +161,7 @@ function copyOf(message: DeliveredMessage, reason: string): NewMessage {
   for (const { name, type, value } of message.typedAttributes)
     attributes.set(name, { type, value });
   const metadata: [string, AttributeValue][] = [
-    ["DeadLetterReason", copiedReason(reason)],
+    ["DeadLetterReason", finalReason(reason)],
     ["DeadLetterSource", message.queue],
     ["DeadLetterAttempts", { type: "Number", value: `${message.receiveCount}` }],
   ];
@@ -178,10 +176,4 @@ function copyOf(message: DeliveredMessage, reason: string): NewMessage {
     groupId,
     deduplicationId: `dead-${id}`,
   };
-}
-
-function copiedReason(reason: string): string {
-  // An attribute value must not be empty.
-  if (reason === "") return NO_REASON;
-  return reason.length <= REASON_MAX ? reason : `${reason.slice(0, REASON_MAX)}…`;
 }

@@ -9,7 +9,7 @@ import type { CallerContext } from "../async/caller-context.ts";
 import { warnIfRejected } from "../async/warning.ts";
 import { featureLevelError, offers, UPGRADE_ADVICE } from "../compatibility/feature-levels.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
-import { stackFrames, truncateFailure } from "../failures/failure-text.ts";
+import { stackFrames, storedReason } from "../failures/failure-text.ts";
 import { Postpone } from "../failures/postpone.ts";
 import { defaultRetryDelay } from "../failures/retry-delays.ts";
 import { RetryLater } from "../failures/retry-later.ts";
@@ -98,7 +98,7 @@ export class FailurePolicy {
       const text: unknown = this.#context.run(this.#settings.errorText, error, undefined);
       warnIfRejected(text);
       if (text === undefined) return undefined;
-      if (typeof text === "string") return truncateFailure(text);
+      if (typeof text === "string") return storedReason(text);
       throw invalidValue(
         "the result of errorText",
         text,
