@@ -24,6 +24,7 @@ import type {
   WorkerHandle,
   WorkOptions,
 } from "./api/types.ts";
+import { allSettledOrThrow } from "./async/all-settled.ts";
 import type { BatcherConfig } from "./async/batcher.ts";
 import { noop } from "./async/noop.ts";
 import { retainOwner } from "./async/retain-owner.ts";
@@ -158,6 +159,7 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
       results: new Results(name, rpc),
       schedules: new Schedules(calls),
       tracing,
+      runningJobs: () => [...workers].flatMap((worker) => worker.runningJobs(name)),
     });
     this.name = name;
     this.#workers = workers;
@@ -230,7 +232,30 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
     given: CallOptions = {},
   ): Promise<ReceiptOutcome[]> {
     const options = checkOptions("tombstone", given, CALL_RULES);
-    const outcomes = await this.#receipts.all("tombstone", refsOf(receipts), { ms: 0 }, options);
+    const refs = refsOf(receipts);
+    const found = this.withRunningJobs(receipts);
+    if (!found.some(needsCompletion)) return this.#tombstonePlain(found, refs, options);
+    const plain = found.filter((receipt) => !needsCompletion(receipt));
+    const tombstoned = this.#tombstonePlain(plain, refsOf(plain), options);
+    const completed = found
+      .filter(needsCompletion)
+      .map(async (job) => ({ outcome: await job.completeWithoutResult(options) }));
+    await allSettledOrThrow([tombstoned, ...completed]);
+    const [ofPlain, ofCompleted] = [await tombstoned, await Promise.all(completed)];
+    return found.flatMap<ReceiptOutcome>((receipt) =>
+      (needsCompletion(receipt) ? ofCompleted : ofPlain).splice(0, 1),
+    );
+  }
+
+  async #tombstonePlain(
+    receipts: readonly Receipt[],
+    refs: readonly ReceiptRef[],
+    options: CallOptions,
+  ): Promise<ReceiptOutcome[]> {
+    for (const receipt of receipts)
+      if (receipt instanceof DeliveredMessage && receipt.handler !== undefined)
+        receipt.handler.isAcknowledged = true;
+    const outcomes = await this.#receipts.all("tombstone", refs, { ms: 0 }, options);
     notifyEffective(receipts, outcomes, (message) => message.done(true));
     return outcomes;
   }
@@ -329,6 +354,10 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
     }
     await Promise.all([this.#producer.idle(), this.#receipts.idle()]);
   }
+}
+
+function needsCompletion(receipt: Receipt): receipt is DeliveredMessage {
+  return receipt instanceof DeliveredMessage && receipt.needsCompletion;
 }
 
 /** Calls `notify` for each message object whose operation took effect, so that its lease tracking stays correct. */

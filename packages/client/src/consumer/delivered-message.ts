@@ -12,7 +12,13 @@ import type {
 } from "../api/types.ts";
 import { noop } from "../async/noop.ts";
 import { offers } from "../compatibility/feature-levels.ts";
-import type { CompletionRequest } from "../follow-ups/completion.ts";
+import {
+  type CompletionOutcome,
+  type CompletionRequest,
+  type FollowUps,
+  omittedResult,
+  type ResultFields,
+} from "../follow-ups/completion.ts";
 import type { LeaseHolder } from "../rpc/call.ts";
 import type { SharedCalls } from "../rpc/shared-calls.ts";
 import { withDeadline } from "../rpc/with-deadline.ts";
@@ -40,9 +46,20 @@ import type { Receipts } from "./receipts.ts";
 const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 /** How long the client relies on `discardedStacksAtMs`. The queue's history may be turned on while a job runs. */
 const DISCARDS_STACKS_MS = 1_000;
+const ACKNOWLEDGED_EARLY = "the handler acknowledged the message before it returned a result";
 
 /** A suspect needs an exclusive turn, and any other job that has crashed twice a shared one. See suspects.ts. */
 export type TurnKind = "shared" | "exclusive";
+
+/** The handler that a worker has started for a message. */
+export interface JobHandler {
+  /** The follow-up messages that the handler has added. Every acknowledgement of the message stores them. */
+  readonly followUps: FollowUps | undefined;
+  /** Whether the application has requested an acknowledgement, after which it can add no follow-up message. */
+  isAcknowledged: boolean;
+  /** Encodes the job's result. It never throws, because a job whose result cannot be stored has still succeeded. */
+  encodeResult(value: unknown): ResultFields;
+}
 
 /** What a message needs from the queue that it was received from. */
 export interface DeliveryContext {
@@ -77,6 +94,7 @@ export class DeliveredMessage implements Message, Leased {
   /** Private, so that cloning a message does not also clone the other messages of its batch. */
   #batch: LeaseBatch | undefined;
   #holder: LeaseHolder | undefined;
+  #handler: JobHandler | undefined;
   batchIndex = 0;
   isStarted = false;
   startedMs = 0;
@@ -144,6 +162,20 @@ export class DeliveredMessage implements Message, Leased {
 
   set holder(holder: LeaseHolder | undefined) {
     this.#holder = holder;
+  }
+
+  get handler(): JobHandler | undefined {
+    return this.#handler;
+  }
+
+  set handler(handler: JobHandler | undefined) {
+    this.#handler = handler;
+  }
+
+  /** Whether a plain acknowledgement would lose a handler's follow-up messages, or hide that its result is missing. */
+  get needsCompletion(): boolean {
+    const handler = this.#handler;
+    return handler !== undefined && (this.keepsResult || (handler.followUps?.size ?? 0) > 0);
   }
 
   /** Whether the queue may store the stack trace of a failure. Formatting one costs more than the rest of a release. */
@@ -352,20 +384,37 @@ export class DeliveredMessage implements Message, Leased {
 
   async ack(given: CallOptions = {}): Promise<boolean> {
     const options = checkOptions("ack", given, CALL_RULES);
+    if (this.needsCompletion) return (await this.completeWithoutResult(options)) === "effective";
     return this.#acknowledge(() => this.#perform("tombstone", { ms: 0 }, options));
   }
 
-  /** Like `ack`, but deletes the message with `complete`, which resolves to whether it did. */
-  completeWith(complete: () => Promise<boolean>): Promise<boolean> {
-    return this.#acknowledge(async () => {
-      const isDeleted = await complete();
+  /** Acknowledges a message for which `needsCompletion` is true, although its handler has not returned. */
+  completeWithoutResult(options: CallOptions): Promise<CompletionOutcome> {
+    const level = this.#context.featureLevel();
+    const result = this.keepsResult ? omittedResult(ACKNOWLEDGED_EARLY, level) : {};
+    return this.complete(result, this.#handler?.followUps, options);
+  }
+
+  /** Like `ack`, but stores a result and follow-up messages, which must include those of the handler. */
+  async complete(
+    result: ResultFields,
+    followUps: FollowUps | undefined,
+    options: CallOptions,
+  ): Promise<CompletionOutcome> {
+    const { completions } = this.#context.receipts;
+    const outcome = completions.completeInTurn(this, result, followUps, options);
+    await this.#acknowledge(async () => {
+      const isDeleted = (await outcome) === "effective";
       if (isDeleted) this.done(true);
       return isDeleted;
     });
+    return outcome;
   }
 
   async #acknowledge(remove: () => Promise<boolean>): Promise<boolean> {
     this.settled = true;
+    // This is not reset after a failure, because the acknowledgement may still have taken effect.
+    if (this.#handler !== undefined) this.#handler.isAcknowledged = true;
     try {
       const isDeleted = await remove();
       if (!isDeleted) this.#onSettled(false);

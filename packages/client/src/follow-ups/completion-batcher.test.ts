@@ -193,7 +193,7 @@ test("completions that are repeated alone leave permits for other calls", async 
   expect(await stored()).toEqual([]);
 });
 
-test("a handler that corrects an invalid result keeps the later messages of its FIFO group", async () => {
+test("a handler that corrects an invalid completion keeps the later messages of its FIFO group", async () => {
   const { cluster, client } = await start();
   await client.createQueue("q.fifo");
   const queue = client.queue("q.fifo");
@@ -205,7 +205,8 @@ test("a handler that corrects an invalid result keeps the later messages of its 
   queue.work(
     async (message) => {
       before.push(await countInFlight());
-      await expect(queue.complete(message, { result: 1n })).rejects.toThrow();
+      const send = [{ queue: "q", message: "" }];
+      await expect(queue.complete(message, { send })).rejects.toThrow();
       // A release would reach the node together with this renewal.
       await message.extend(60_000);
       after.push(await countInFlight());

@@ -35,7 +35,12 @@ import type { RequestIds } from "../rpc/request-ids.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
 import { isRefusal, RETRYABLE_CODES } from "../rpc/running-call.ts";
 import { timeLeft, timeoutError, withDeadline } from "../rpc/with-deadline.ts";
-import type { CompletionOutcome, CompletionRequest, FollowUps } from "./completion.ts";
+import type {
+  CompletionOutcome,
+  CompletionRequest,
+  FollowUps,
+  ResultFields,
+} from "./completion.ts";
 import { HeldCompletions } from "./held-completions.ts";
 
 /** A completion whose caller is waiting. */
@@ -122,6 +127,28 @@ export class CompletionBatcher {
         this.#batcherOf(entry).add(entry, sizeOf(request));
       else this.#sendInTurn(entry, options).catch(reject);
     });
+  }
+
+  /** Completes a delivery at the application's request, in the next turn. A closing client waits for the outcome. */
+  completeInTurn(
+    { receiptHandle, holder }: Pick<CompletionRequest, "receiptHandle" | "holder">,
+    { result, omissionReason }: ResultFields,
+    followUps: FollowUps | undefined,
+    options: CallOptions,
+  ): Promise<CompletionOutcome> {
+    const turn = this.takeTurn(followUps);
+    const run = async (): Promise<CompletionOutcome> => {
+      const request = {
+        receiptHandle,
+        turn,
+        holder: options.timeoutMs === undefined ? holder : undefined,
+        result,
+        omissionReason,
+        followUps: (await followUps?.all()) ?? [],
+      };
+      return this.complete(request, options);
+    };
+    return this.pending.add(run().finally(() => turn?.end()));
   }
 
   /** Sends the lingering completions now. */

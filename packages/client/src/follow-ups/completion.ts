@@ -14,6 +14,8 @@ import type { Timers } from "../api/transport.ts";
 import { isBytes } from "../async/is-bytes.ts";
 import { noop } from "../async/noop.ts";
 import type { Turn } from "../async/turns.ts";
+import { offers } from "../compatibility/feature-levels.ts";
+import { storedReason } from "../failures/failure-text.ts";
 import { type OutgoingMessage, toOutgoingMessage } from "../producer/outgoing-message.ts";
 import type { LeaseHolder } from "../rpc/call.ts";
 import { checkQueueName, checkTopicName } from "../validation/arguments.ts";
@@ -47,8 +49,8 @@ export interface CompletionRequest {
 /** The result of a `Complete` call, as for other operations on a receipt. */
 export type CompletionOutcome = "effective" | "gone" | "stale";
 
-/** The error for a result that can never be stored, because it is too large or is not JSON. */
-export class InvalidResultError extends KQueueyError {}
+/** What a completion stores as the result of its job. */
+export type ResultFields = Partial<Pick<CompletionRequest, "result" | "omissionReason">>;
 
 /** Collects the follow-up messages of one delivery, in order, and enforces their limits. */
 export class FollowUps {
@@ -58,8 +60,13 @@ export class FollowUps {
   readonly #timers: Timers;
   #bytes = 0;
 
-  constructor(timers: Timers) {
+  /** The list starts with the messages of `earlier`, which is not changed. */
+  constructor(timers: Timers, earlier?: FollowUps) {
     this.#timers = timers;
+    if (earlier === undefined) return;
+    this.orderKeys.push(...earlier.orderKeys);
+    this.#all.push(...earlier.#all);
+    this.#bytes = earlier.#bytes;
   }
 
   get size(): number {
@@ -137,22 +144,18 @@ function copyAttribute({ name, type, value }: HotAttributeInput): HotAttributeIn
   return { name, type, value: isBinaryType(type) ? copy : copy.toString() };
 }
 
-/** Serialises or copies a result, because the next handler may change it. Throws an `InvalidResultError`. */
+/** Serialises or copies a result, because the next handler may change it. Throws if it cannot be stored. */
 export function encodeResult(result: unknown): CompletionRequest["result"] {
   if (result === undefined) return undefined;
-  const encoded = isBytes(result) ? new Uint8Array(result) : resultAsJson(result);
+  const encoded = isBytes(result) ? new Uint8Array(result) : jsonOf(result, "the result");
   const bytes = Buffer.byteLength(encoded);
   const { max } = JOB_LIMITS.resultBytes;
   if (bytes <= max) return encoded;
   const text = `the result has ${bytes} bytes; the limit is ${max}: store it elsewhere and return a reference`;
-  throw new InvalidResultError("MESSAGE_TOO_LARGE", text);
+  throw new KQueueyError("MESSAGE_TOO_LARGE", text);
 }
 
-function resultAsJson(result: unknown): string {
-  try {
-    return jsonOf(result, "the result");
-  } catch (error) {
-    const { code, message, details, cause } = KQueueyError.from(error);
-    throw new InvalidResultError(code, message, { details, cause });
-  }
+/** Returns the fields that tell a job's sender why the job has succeeded without leaving its result. */
+export function omittedResult(reason: string, featureLevel: number): ResultFields {
+  return offers(featureLevel, "omittedResults") ? { omissionReason: storedReason(reason) } : {};
 }

@@ -56,6 +56,8 @@ export interface BaseQueueDeps {
   readonly schedules: Schedules;
   /** Undefined if tracing is off. */
   readonly tracing: Tracing | undefined;
+  /** Returns the queue's messages whose handlers are running in this client. */
+  runningJobs(): readonly DeliveredMessage[];
 }
 
 /** The base class of queue handles. The subclass decides how messages are validated and sent. */
@@ -69,6 +71,16 @@ export abstract class BaseQueue {
   /** Returns the collaborators of a handle, so that another handle for the same queue can share them. */
   protected static depsOf(handle: BaseQueue): BaseQueueDeps {
     return handle.#deps;
+  }
+
+  /** Replaces each receipt handle of a running job with its message, which knows the outputs of its handler. */
+  protected withRunningJobs(receipts: readonly Receipt[]): readonly Receipt[] {
+    if (receipts.every((receipt) => receipt instanceof DeliveredMessage)) return receipts;
+    const jobs = new Map(this.#deps.runningJobs().map((job) => [job.receiptHandle, job]));
+    return receipts.map(
+      (receipt) =>
+        jobs.get(typeof receipt === "string" ? receipt : receipt.receiptHandle) ?? receipt,
+    );
   }
 
   abstract send(message: NewMessage, options?: CallOptions): Promise<Sent>;
@@ -122,8 +134,10 @@ export abstract class BaseQueue {
       send = [],
       publish = [],
     } = checkOptions("a completion", completion, COMPLETION);
-    const followUps = new FollowUps(this.#deps.calls.timers);
-    const job = receipt instanceof DeliveredMessage ? receipt : undefined;
+    const receiptHandle = handleOf(receipt);
+    const [found] = this.withRunningJobs([receipt]);
+    const job = found instanceof DeliveredMessage ? found : undefined;
+    const followUps = new FollowUps(this.#deps.calls.timers, job?.handler?.followUps);
     const traced = (message: NewMessage) => this.#deps.tracing?.followUp(message, job) ?? message;
     for (const entry of send) {
       rejectMessageOptions(entry);
@@ -133,25 +147,12 @@ export abstract class BaseQueue {
       rejectMessageOptions(entry);
       followUps.add("topic", entry.topic, traced(entry.message));
     }
-    const receiptHandle = handleOf(receipt);
-    // An invalid result must not count as a failed acknowledgement, which releases the rest of a FIFO group.
-    const encoded = encodeResult(result);
-    const run = async (): Promise<boolean> => {
-      const turn = this.#deps.completions.takeTurn(followUps);
-      try {
-        const request = {
-          receiptHandle,
-          turn,
-          holder: options.timeoutMs === undefined ? job?.holder : undefined,
-          result: encoded,
-          followUps: await followUps.all(),
-        };
-        return (await this.#deps.completions.complete(request, options)) === "effective";
-      } finally {
-        turn?.end();
-      }
-    };
-    return this.#deps.completions.pending.add(job === undefined ? run() : job.completeWith(run));
+    // In a handler, an exception would fail the job. Elsewhere the caller can still complete it with another result.
+    const encoded = job?.handler?.encodeResult(result) ?? { result: encodeResult(result) };
+    const outcome =
+      job?.complete(encoded, followUps, options) ??
+      this.#deps.completions.completeInTurn({ receiptHandle }, encoded, followUps, options);
+    return (await outcome) === "effective";
   }
 
   async putSchedule(

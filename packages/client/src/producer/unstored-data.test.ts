@@ -49,7 +49,6 @@ test("a send warns about data whose JSON has none of its content", async () => {
   ]);
 });
 
-// A process emits each warning only once, so this test precedes the one that expects the warning.
 test("the index or key that forEach passes to a handler's send causes no warning", async () => {
   const { mails, warnings } = await setUp();
   await mails.send("first");
@@ -61,18 +60,6 @@ test("the index or key that forEach passes to a handler's send causes no warning
   await expect.poll(() => worker.stats().completed).toBe(4);
   await worker.stop();
   expect(warnings).toEqual([]);
-});
-
-test("a handler's send warns about a third argument", async () => {
-  const { mails, warnings } = await setUp();
-  await mails.send("first");
-  const worker = mails.work(({ text }, { send }) => {
-    if (text === "first") Reflect.apply(send, undefined, ["mails", "welcome", { userId: 7 }]);
-  });
-  await expect
-    .poll(() => warnings)
-    .toEqual([expect.stringMatching(/^the third argument .* was not stored/)]);
-  await worker.stop();
 });
 
 test("the index that map passes to publish causes no warning", async () => {

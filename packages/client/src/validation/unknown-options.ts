@@ -4,6 +4,8 @@
  * properties.
  */
 
+import { KQueueyError } from "@kqueuey/contract";
+
 /** The maximum number of such warnings per process. */
 const WARNINGS_MAX = 100;
 /** How many letters may differ from a known option for it to be suggested. */
@@ -48,14 +50,13 @@ export function warnNotStored(owner: string, given: object, known: object): void
   });
 }
 
-/** Warns about a third argument of a handler's `send`, which has only two, unless `forEach` has passed it. */
-export function warnExtraArgument(extra: unknown, list: unknown): void {
+/** Throws if there is a third argument of a handler's `send`, which has only two, unless `forEach` has passed it. */
+export function rejectExtraArgument(extra: unknown, list: unknown): void {
   const isFromForEach = Array.isArray(list) || list instanceof Map || list instanceof Set;
   if (extra === undefined || isFromForEach) return;
-  warnOnce(
-    "the third argument of a handler's send was not stored",
-    () => "put data and options into the message, as in send(queue, { data, delayMs })",
-  );
+  const text =
+    "a handler's send has no third argument: put data and options into the message, as in send(queue, { data, delayMs })";
+  throw new KQueueyError("INVALID_ARGUMENT", text);
 }
 
 /**

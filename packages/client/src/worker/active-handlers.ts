@@ -3,23 +3,24 @@
 import { KQueueyError } from "@kqueuey/contract";
 import type { MessageContext } from "../api/queue-handle-types.ts";
 import type { Turn } from "../async/turns.ts";
-import type { DeliveredMessage } from "../consumer/delivered-message.ts";
+import type { DeliveredMessage, JobHandler } from "../consumer/delivered-message.ts";
 import type { Leased } from "../consumer/lease-batch.ts";
-import type { FollowUps } from "../follow-ups/completion.ts";
+import type { FollowUps, ResultFields } from "../follow-ups/completion.ts";
 import type { AbortCause, JobFacts } from "../leases/job-ending.ts";
 import type { LeaseManager } from "../leases/lease-manager.ts";
 import type { HandlerSpan } from "../tracing/tracing.ts";
-import { warnExtraArgument } from "../validation/unknown-options.ts";
+import { rejectExtraArgument } from "../validation/unknown-options.ts";
 import type { HandlerOutputs } from "./handler-outputs.ts";
 
 /** One running handler and its context. The signal is created on first use, because most handlers never read it. */
-export class ActiveHandler implements MessageContext, JobFacts {
+export class ActiveHandler implements MessageContext, JobFacts, JobHandler {
   readonly message: DeliveredMessage;
   /** When the handler started, in monotonic milliseconds. */
   readonly startedMs: number;
   readonly #leases: LeaseManager;
   readonly #outputs: HandlerOutputs;
   followUps: FollowUps | undefined;
+  isAcknowledged = false;
   /** The turn of a completion that has yet to start. It must be ended if the completion never does. */
   reservedTurn: Turn | undefined;
   span: HandlerSpan | undefined;
@@ -48,6 +49,7 @@ export class ActiveHandler implements MessageContext, JobFacts {
     this.message = message;
     this.startedMs = startedMs;
     message.startedMs = Math.floor(startedMs);
+    message.handler = this;
     this.#leases = leases;
     this.#outputs = outputs;
   }
@@ -65,7 +67,7 @@ export class ActiveHandler implements MessageContext, JobFacts {
   /** This and `progress` are getters, so that they can be destructured and cost nothing until they are used. */
   get send(): MessageContext["send"] {
     return (queue, message, extra?: unknown, list?: unknown) => {
-      warnExtraArgument(extra, list);
+      rejectExtraArgument(extra, list);
       this.#outputs.send(this, queue, message);
     };
   }
@@ -86,6 +88,10 @@ export class ActiveHandler implements MessageContext, JobFacts {
 
   get hasTakenSignal(): boolean {
     return this.#controller !== undefined;
+  }
+
+  encodeResult(value: unknown): ResultFields {
+    return this.#outputs.resultFor(this.message, value);
   }
 
   abort(reason: KQueueyError, cause: AbortCause): void {

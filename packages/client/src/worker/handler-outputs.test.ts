@@ -4,7 +4,15 @@ import { describe, expect, onTestFinished, test } from "vitest";
 import { POSITIVE, startJobCluster, textsIn } from "../../test/job-cluster.ts";
 import { sleep } from "../../test/queue-kinds.ts";
 import { js } from "../../test/untyped.ts";
-import { createClient, KQueueyError, type MessageContext, type MessageHandler } from "../index.ts";
+import {
+  batchHandler,
+  createClient,
+  KQueueyError,
+  type Message,
+  type MessageContext,
+  type MessageHandler,
+  type QueueHandle,
+} from "../index.ts";
 import { createTestCluster } from "../testing/index.ts";
 
 const ignore = (): void => {};
@@ -86,8 +94,7 @@ describe("follow-up messages and results", () => {
     ["an empty key", (_, { send }) => send("other", { data: 1, key: "" }), "INVALID_ARGUMENT"],
     ["too many messages", tooMany, "INVALID_ARGUMENT"],
     ["too many bytes", tooLarge, "MESSAGE_TOO_LARGE"],
-    ["a result that is too large", () => "x".repeat(65_535), "MESSAGE_TOO_LARGE"],
-    ["a result that is not JSON", () => 1n, "INVALID_MESSAGE"],
+    ["a third argument", (_, { send }) => js(send)("other", "x", {}), "INVALID_ARGUMENT"],
   ])("%s fails the attempt, and nothing is sent", async ([, handler, code]) => {
     const { kq, client, queue } = await startJobCluster();
     await queue.send({ body: "a", keepResultMs: 5_000 });
@@ -102,13 +109,112 @@ describe("follow-up messages and results", () => {
   test.for([
     ["is too large", "x".repeat(70_000), "the result has 70002 bytes"],
     ["is not JSON", 1n, "the result cannot be serialised"],
-  ] as const)("a job whose result %s runs once and is dead-lettered", async ([, result, cause]) => {
-    const { kq, client, queue } = await startJobCluster({ attempts: 5 });
-    await queue.send({ body: "a", keepResultMs: 5_000 });
-    const worker = queue.work(() => result, { onError: ignore });
+  ] as const)(
+    "a job whose result %s succeeds with its follow-up messages, and its call rejects",
+    async ([, result, cause]) => {
+      const { kq, client, queue } = await startJobCluster({ attempts: 5 });
+      const errors: unknown[] = [];
+      const worker = queue.work(
+        (message, { send }) => {
+          send("other", message.text);
+          return message.text === "returns"
+            ? result
+            : queue.complete(message, { result }).then(ignore);
+        },
+        { onError: (error) => void errors.push(error) },
+      );
+      const details = { status: "done", lastError: expect.stringContaining(cause) };
+      for (const text of ["returns", "completes"])
+        await Promise.all([
+          expect(queue.call(text)).rejects.toMatchObject({ details }),
+          kq.advance(200),
+        ]);
+      expect(await textsIn(client, "other")).toEqual(["returns", "completes"]);
+      expect(worker.stats()).toMatchObject({ completed: 2, failed: 0 });
+      expect(errors).toMatchObject(Array(2).fill({ message: expect.stringContaining(cause) }));
+    },
+  );
+
+  type Acknowledge = (message: Message, queue: QueueHandle) => Promise<unknown>;
+  const ACKNOWLEDGEMENTS: [string, Acknowledge][] = [
+    ["message.ack", (message) => message.ack()],
+    ["queue.tombstone", (message, queue) => queue.tombstone([message])],
+    ["queue.tombstone with a handle", (message, queue) => queue.tombstone([message.receiptHandle])],
+    ["queue.complete", (message, queue) => queue.complete(message, {})],
+    ["queue.complete with a handle", (message, queue) => queue.complete(message.receiptHandle, {})],
+  ];
+  test.for(ACKNOWLEDGEMENTS)(
+    "%s stores the handler's follow-up messages, and later ones throw",
+    async ([, acknowledge]) => {
+      const { kq, client, queue } = await startJobCluster();
+      await queue.sendBatch(["with", "without"]);
+      const errors: unknown[] = [];
+      const worker = queue.work(
+        async (message, { send }) => {
+          if (message.text === "with") send("other", "first");
+          const acknowledged = acknowledge(message, queue);
+          expect(() => send("other", "late")).toThrow("had been acknowledged");
+          await acknowledged;
+          expect(await textsIn(client, "q")).not.toContain(message.text);
+        },
+        { onError: (error) => void errors.push(error) },
+      );
+      await kq.advance("1m");
+      expect([errors, await textsIn(client, "other")]).toEqual([[], ["first"]]);
+      expect(worker.stats()).toMatchObject({ completed: 2, failed: 0 });
+    },
+  );
+
+  test.for(ACKNOWLEDGEMENTS.slice(0, 3))(
+    "a call rejects if its handler uses %s before it returns the result",
+    async ([, acknowledge]) => {
+      const { kq, queue } = await startJobCluster();
+      queue.work((message) => acknowledge(message, queue).then(() => 42), { onError: ignore });
+      const rejected = expect(queue.call("a")).rejects.toThrow("acknowledged the message before");
+      await Promise.all([rejected, kq.advance(200)]);
+    },
+  );
+
+  test("queue.complete stores its own follow-up messages after those of the handler", async () => {
+    const { kq, client, queue } = await startJobCluster();
+    await queue.send("a");
+    queue.work(async (message, { send }) => {
+      send("other", "first");
+      await queue.complete(message, { send: [{ queue: "other", message: "second" }] });
+    });
     await kq.advance(200);
-    const [dead] = await client.queue("q.dead").receive();
-    expect([dead?.lastError, worker.stats().failed]).toEqual([expect.stringContaining(cause), 1]);
+    expect(await textsIn(client, "other")).toEqual(["first", "second"]);
+  });
+
+  test("a batch handler's tombstone stores follow-up messages and keeps the order of its outcomes", async () => {
+    const { kq, client, queue } = await startJobCluster();
+    await queue.sendBatch(["a", "b", "c"]);
+    let outcomes: string[] = [];
+    queue.work(
+      batchHandler(async (messages, batch) => {
+        const [first] = messages;
+        await first?.ack();
+        for (const message of messages.slice(1, 2)) batch.job(message).send("other", message.text);
+        outcomes = (await queue.tombstone(messages.toReversed())).map(({ outcome }) => outcome);
+      }),
+    );
+    await kq.advance("5s");
+    expect([outcomes, await textsIn(client, "other")]).toEqual([
+      ["effective", "effective", "gone"],
+      ["b"],
+    ]);
+  });
+
+  test("a handler whose ack has failed still stores its follow-up messages when it returns", async () => {
+    const { kq, client, queue } = await startJobCluster();
+    await queue.send("a");
+    queue.work(async (message, { send }) => {
+      send("later", "x");
+      await expect(message.ack()).rejects.toMatchObject({ code: "QUEUE_NOT_FOUND" });
+      await client.createQueue("later");
+    });
+    await kq.advance(500);
+    expect([await textsIn(client, "q"), await textsIn(client, "later")]).toEqual([[], ["x"]]);
   });
 
   test("a unique job succeeds with any return value if no sender has asked for its result", async () => {
@@ -160,7 +266,7 @@ describe("follow-up messages and results", () => {
       async (message, context) => {
         kept = context;
         context.send("other", "x");
-        await message.ack();
+        await message.release({ delayMs: 60_000 });
       },
       { onError: (error) => void errors.push(error) },
     );

@@ -13,10 +13,16 @@ import type { Timers } from "../api/transport.ts";
 import type { Turn } from "../async/turns.ts";
 import { offers } from "../compatibility/feature-levels.ts";
 import { warnProgressUnsupported } from "../compatibility/progress-warning.ts";
-import type { DeliveredMessage } from "../consumer/delivered-message.ts";
+import type { DeliveredMessage, JobHandler } from "../consumer/delivered-message.ts";
 import type { Receipts } from "../consumer/receipts.ts";
 import { truncateFailure } from "../failures/failure-text.ts";
-import { type CompletionOutcome, encodeResult, FollowUps } from "../follow-ups/completion.ts";
+import {
+  type CompletionOutcome,
+  encodeResult,
+  FollowUps,
+  omittedResult,
+  type ResultFields,
+} from "../follow-ups/completion.ts";
 import { BaseQueue } from "../handles/base-queue.ts";
 import type { LeaseManager } from "../leases/lease-manager.ts";
 import type { RenewalThread } from "../leases/renewal-thread.ts";
@@ -38,6 +44,8 @@ const NO_ROOM_CODES: ReadonlySet<string> = new Set([
 /** A handler with more bytes of follow-up messages keeps its slot, which bounds the memory of pending completions. */
 const SMALL_OUTPUT_BYTES_MAX = 65_536;
 
+const NO_RESULT: ResultFields = {};
+
 /** Changes whether a handler that has ended counts against the worker's concurrency. */
 export interface SlotControl<Handler> {
   freeSlot(handler: Handler): void;
@@ -55,7 +63,7 @@ export interface HandlerOutputsDeps {
 }
 
 /** A handler that has started, as `HandlerOutputs` sees it. */
-interface RunningHandler {
+interface RunningHandler extends JobHandler {
   readonly message: DeliveredMessage;
   /** Undefined until the handler adds a follow-up message. */
   followUps: FollowUps | undefined;
@@ -95,6 +103,11 @@ export class HandlerOutputs {
         "context.send was called after the handler had ended: await the work that calls it";
       throw new KQueueyError("INVALID_ARGUMENT", text);
     }
+    if (isSettledByHandler(handler)) {
+      const text =
+        "context.send was called after the message had been acknowledged or released: add follow-up messages first";
+      throw new KQueueyError("INVALID_ARGUMENT", text);
+    }
     if (typeof queue !== "string" && !isRecord(queue)) {
       throw invalidValue("the first argument of context.send", queue, "a queue or its name");
     }
@@ -118,6 +131,17 @@ export class HandlerOutputs {
       return;
     }
     warnProgressUnsupported();
+  }
+
+  /** Encodes a result if a sender may want it. A value that cannot be stored is replaced by the reason for that. */
+  resultFor(message: DeliveredMessage, value: unknown): ResultFields {
+    if (!message.keepsResult) return NO_RESULT;
+    try {
+      return { result: encodeResult(value) };
+    } catch (error) {
+      if (!message.isResultOptional) this.#report(omittedResultError(error), message);
+      return omittedResult(errorMessage(error), this.#deps.featureLevel());
+    }
   }
 
   /**
@@ -148,7 +172,7 @@ export class HandlerOutputs {
   ): Promise<CompletionOutcome> {
     const { message, followUps } = handler;
     const { receiptHandle, holder } = message;
-    const output = message.keepsResult ? resultFor(message, value, this.#deps) : undefined;
+    const output = this.resultFor(message, value);
     // The turn lasts through all attempts, so that no later job overtakes this one during a pause.
     const turn = handler.reservedTurn ?? this.#deps.receipts.completions.takeTurn(followUps);
     handler.reservedTurn = undefined;
@@ -159,8 +183,8 @@ export class HandlerOutputs {
           requestId: this.#deps.receipts.completions.nextRequestId(),
           holder,
           turn,
-          result: output?.result,
-          omissionReason: output?.omissionReason,
+          result: output.result,
+          omissionReason: output.omissionReason,
           followUps: followUps === undefined ? [] : await followUps.all(),
         };
         message.completion = request;
@@ -197,33 +221,33 @@ export class HandlerOutputs {
   }
 }
 
-/** A return value that cannot be stored fails its job only if a sender has asked for the result. */
-function resultFor(
-  message: DeliveredMessage,
-  value: unknown,
-  deps: HandlerOutputsDeps,
-): Pick<HotCompletion, "result" | "omissionReason"> | undefined {
-  try {
-    return { result: encodeResult(value) };
-  } catch (error) {
-    if (!message.isResultOptional) throw error;
-    if (!offers(deps.featureLevel(), "omittedResults")) return undefined;
-    return { result: undefined, omissionReason: truncateFailure(errorMessage(error)) };
-  }
+function isSettledByHandler({ message, isAcknowledged }: RunningHandler): boolean {
+  return isAcknowledged || (message.settled && message.ending === undefined);
 }
 
-/** Whether a handler that returned `value` needs a completion. Any other message gets a plain acknowledgement. */
-export function hasOutputs({ message, followUps }: RunningHandler, value: unknown): boolean {
+function omittedResultError(cause: unknown): KQueueyError {
+  const { code, message } = KQueueyError.from(cause);
+  return new KQueueyError(code, `the job is completed without its result: ${message}`, { cause });
+}
+
+/**
+ * Whether a handler that returned `value` has outputs that no acknowledgement has stored yet, and so needs a
+ * completion. Any other message gets a plain acknowledgement.
+ */
+export function hasOutputs(handler: RunningHandler, value: unknown): boolean {
+  const { message } = handler;
   const wantsResult = message.keepsResult && !(message.isResultOptional && message.settled);
+  const followUps = handler.isAcknowledged && message.settled ? undefined : handler.followUps;
   return (followUps !== undefined && followUps.size > 0) || (value !== undefined && wantsResult);
 }
 
 /** Creates the error for outputs that are discarded, because the handler settled its message itself. */
-export function discardedOutputsError({ id: messageId }: DeliveredMessage): KQueueyError {
-  const text =
-    "the handler acknowledged or released the message itself, so its result and follow-up messages were " +
-    "discarded: let the handler return instead";
-  return new KQueueyError("INVALID_ARGUMENT", text, { details: { messageId } });
+export function discardedOutputsError({ message, isAcknowledged }: RunningHandler): KQueueyError {
+  const loss = isAcknowledged
+    ? "acknowledged the message itself, so the result that it returned afterwards was discarded"
+    : "released the message, so its result and follow-up messages were discarded";
+  const text = `the handler ${loss}: let the handler return instead`;
+  return new KQueueyError("INVALID_ARGUMENT", text, { details: { messageId: message.id } });
 }
 
 /** Creates the error for outputs that the cluster did not store, because the acknowledgement was not effective. */
@@ -241,6 +265,6 @@ export function unfinishedError(
   const outputs = hadOutputs ? ", and its result and follow-up messages were discarded" : "";
   const text =
     `the handler returned after its signal was aborted, so its work counts as unfinished${outputs}: throw if it is ` +
-    "unfinished, and otherwise call message.ack(), or queue.complete if there are outputs";
+    "unfinished, and otherwise call message.ack(), or queue.complete if there is a result";
   return new KQueueyError("CANCELLED", text, { cause: abortReason });
 }

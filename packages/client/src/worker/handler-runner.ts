@@ -13,7 +13,6 @@ import { isPromiseLike } from "../async/promise-like.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import type { Receipts } from "../consumer/receipts.ts";
 import { Postpone } from "../failures/postpone.ts";
-import { InvalidResultError } from "../follow-ups/completion.ts";
 import {
   actionFor,
   type HandlerEnd,
@@ -197,7 +196,7 @@ export class HandlerRunner {
         return;
       }
       const isOwnChoice = message.ending === undefined;
-      const error = isOwnChoice ? discardedOutputsError(message) : lostOutputsError(message);
+      const error = isOwnChoice ? discardedOutputsError(running) : lostOutputsError(message);
       running.span?.fail(error);
       this.#deps.reportDiscarded(error, message);
     }
@@ -235,18 +234,13 @@ export class HandlerRunner {
         running.span?.fail(error);
         const isUnreported = this.#deps.shutdown.hasBegun && running.abortReason !== undefined;
         if (!isUnreported) this.unconfirmedCompletions -= 1;
-        // Another attempt would repeat the job's effects, and then return the same result.
-        this.handlerThrew(
-          running,
-          error,
-          error instanceof InvalidResultError ? error.message : undefined,
-        );
+        this.handlerThrew(running, error);
       },
     );
   }
 
-  /** Retries, postpones or dead-letters the message. A `permanentFailure` is a reason to dead-letter it at once. */
-  handlerThrew(running: ActiveHandler, error: unknown, permanentFailure?: string): void {
+  /** Retries, postpones or dead-letters the message. */
+  handlerThrew(running: ActiveHandler, error: unknown): void {
     const { message } = running;
     const { shutdown } = this.#deps;
     running.hasEnded = true;
@@ -263,8 +257,7 @@ export class HandlerRunner {
     }
     const action = actionFor(isPostponed ? "postponed" : "threw", running, shutdown.isCrash);
     if (action === "retry") {
-      const reason =
-        permanentFailure ?? deadLetterReason(message, error, this.#settings.invalidData);
+      const reason = deadLetterReason(message, error, this.#settings.invalidData);
       running.cancelTimeout?.();
       if (reason === undefined) this.#retry(message, error, () => this.#deps.ended(running));
       else this.#deadLetter(running, reason, error);
@@ -309,8 +302,7 @@ export class HandlerRunner {
           );
           return;
         }
-        // A handler with an invalid result did not ask for a dead-letter queue.
-        if (!(cause instanceof InvalidResultError)) this.#deps.report(error, message);
+        this.#deps.report(error, message);
         this.#retry(message, cause);
         this.#deps.ended(running);
       },

@@ -188,6 +188,11 @@ export class QueueWorker implements WorkerHandle {
     };
   }
 
+  /** Returns the messages of `queue` whose handlers are running. */
+  runningJobs(queue: string): DeliveredMessage[] {
+    return queue === this.#deps.queue ? this.#running.all.map(({ message }) => message) : [];
+  }
+
   stop(): Promise<void> {
     this.#beginStop();
     return this.finished;

@@ -243,8 +243,8 @@ test("each marked message gets the usual treatment for its error", async () => {
 test.each<[string, (message: Message, batch: BatchContext) => void]>([
   ["is marked as failed", (message, batch) => batch.fail(message, new Error("no"))],
   [
-    "has a result that is too large",
-    (message, batch) => batch.setResult(message, "x".repeat(70_000)),
+    "has a follow-up message that the cluster refuses",
+    (message, batch) => batch.job(message).send("missing", "x"),
   ],
   ["is released by the handler", (message) => void message.release()],
 ])("the later messages of a FIFO group return uncounted if one %s", async (_, fail) => {

@@ -5,7 +5,7 @@ import type { BatchContext } from "../../api/batch-handler-types.ts";
 import type { MessageContext } from "../../api/queue-handle-types.ts";
 import type { Message } from "../../api/types.ts";
 import { invalidValue } from "../../validation/arguments.ts";
-import { warnExtraArgument } from "../../validation/unknown-options.ts";
+import { rejectExtraArgument } from "../../validation/unknown-options.ts";
 
 /** The failure of one message. */
 export interface Failure {
@@ -57,7 +57,7 @@ export class BatchMarks implements BatchContext {
     const job = this.#jobOf("job", message);
     const call = this.#call;
     const send: MessageContext["send"] = (target, followUp, extra?: unknown, list?: unknown) => {
-      warnExtraArgument(extra, list);
+      rejectExtraArgument(extra, list);
       this.#checkChange("job(message).send", message);
       job.send(target, followUp);
     };
