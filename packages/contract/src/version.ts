@@ -4,7 +4,7 @@
  */
 
 /** The protocol version that this code implements. */
-export const PROTOCOL_VERSION = 23;
+export const PROTOCOL_VERSION = 24;
 
 /** The oldest protocol version that this code still supports. */
 export const PROTOCOL_VERSION_MIN = 1;
@@ -144,5 +144,10 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
     schemas: "a9175cc82f6698c0",
     summary:
       "Whether the queue of a receive has short leases, recent expiries in queue statistics.",
+  },
+  {
+    version: 24,
+    schemas: "6012e1006e52366e",
+    summary: "A retention that is off, lists of queues by retention.",
   },
 ];

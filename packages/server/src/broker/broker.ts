@@ -65,7 +65,7 @@ export interface QueueAttributes extends ScalarValues<BasicScalar> {
 
 /**
  * Attributes to set. An omitted attribute keeps its value or default. An explicit `deadLetter: undefined` removes the
- * dead-letter queue.
+ * dead-letter queue. A `retentionMs` of 0 turns the retention off, which a description reports as `RETENTION_OFF_MS`.
  */
 export type QueueAttributeChanges = {
   readonly [K in Exclude<keyof QueueAttributes, "jobs">]?: QueueAttributes[K] | undefined;
@@ -435,6 +435,8 @@ export interface Broker extends FindApi, InspectApi, JobApi, PublishApi, Samples
       readonly attributes: QueueAttributeChanges;
       readonly extra: Readonly<Record<string, string>>;
       readonly tags: Readonly<Record<string, string>>;
+      /** Gives a new queue the native defaults, which keep every job, instead of those of Amazon SQS. */
+      readonly isNative?: boolean;
     },
   ): Promise<{ readonly created: boolean }>;
   describeQueue(
@@ -451,6 +453,8 @@ export interface Broker extends FindApi, InspectApi, JobApi, PublishApi, Samples
       readonly limit: number;
       /** Leaves out the queues that are known to have no schedules. */
       readonly mayHaveSchedules?: boolean;
+      /** Leaves out the queues with another retention period. The value 0 stands for a retention that is off. */
+      readonly retentionMs?: number;
       /** Makes the guard leave out the queues that the caller does not manage. */
       readonly manageable?: boolean;
     },

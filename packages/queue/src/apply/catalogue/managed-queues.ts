@@ -25,6 +25,11 @@ export function isManagedQueue(name: string): boolean {
   return MANAGED_NAME.test(name);
 }
 
+/** Returns the retention period of a new managed queue, which keeps a message at least as long as its owner does. */
+export function managedRetentionMs(ownerRetentionMs: number): number {
+  return Math.max(RETENTION_MS, ownerRetentionMs);
+}
+
 /** Returns the attributes in which a new managed queue differs from the defaults. */
 export function managedQueueAttributes(
   isFifo: boolean,

@@ -85,7 +85,13 @@ export type TextChanges = ReadonlyMap<string, string | undefined>;
 /** Most text maps are empty, and an empty map takes 184 bytes, so they share this one. */
 const NO_TEXTS: Texts = new Map();
 
-/** The attributes of a queue that is created without any. They equal the defaults of SQS. */
+/**
+ * The stored form of a retention that is off. It is the longest period, so that every release can read it, and below
+ * feature level 10 it does end after two years.
+ */
+export const RETENTION_OFF_MS: number = RETENTION_MS_MAX;
+
+/** The attributes that a command or a checkpoint leaves out. They equal the defaults of SQS, and must never change. */
 export const DEFAULT_ATTRIBUTES: QueueAttributes = {
   visibilityTimeoutMs: 30_000,
   delayMs: 0,
