@@ -7,6 +7,7 @@
 import { crc32 } from "node:zlib";
 import { assert, clusterTime, groupId, wallTime } from "@kqueuey/base";
 import { expect, test } from "vitest";
+import { KEEP_DEADLINE_STOPPING } from "../src/format/commands/job-commands.ts";
 import { encodeLimitMemory } from "../src/format/limits/limit-memory-command.ts";
 import { ENTRY_OPERATIONS_MAX, GROUP_STEPS_MAX } from "../src/format/limits.ts";
 import { PLAIN_JOB } from "../src/format/messages/job-record.ts";
@@ -42,6 +43,7 @@ import { arriving, deliver, itemsOf, settle, ship } from "./transfer-commands.ts
 const CHECKPOINTS = `
 state                           bytes  CRC-32
 marks of workers and a grace    349    b2c8e2e4
+interruptions                   368    349998a0
 capped queue                    236    03ec1ab4
 review of parked groups         44474  3a81d1d7
 owners of a job and a result    363    4c43cbbf
@@ -92,6 +94,15 @@ const STATES: Readonly<Record<string, () => Driver>> = {
     driver.run([receive], driver.timeMs + 1_000);
     driver.resumeAfter(5_000);
     expect(driver.depth()).toEqual([1, 1, 0]);
+    return driver;
+  },
+  interruptions() {
+    const driver = withQueue({}, 10);
+    driver.send({}, {}, {});
+    driver.run([{ op: "receive", queue: 1, limit: 2, claimsLastAttempts: true }]);
+    driver.job({ op: "releaseJobs", queue: 1, lease: [1, 1], isInterrupted: true });
+    driver.job({ op: "extendJobs", queue: 1, lease: [2, 2, KEEP_DEADLINE_STOPPING], progress: "" });
+    expect(driver.depth()).toEqual([2, 1, 0]);
     return driver;
   },
   "capped queue"() {

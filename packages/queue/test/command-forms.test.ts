@@ -149,6 +149,9 @@ release, crash                  31     0f6e6a79  10             1           []  
 fail, crash                     42     3a1ccccd  10             1           []            3
 extendJobs, claim               32     f7447069  10             1           []            5
 releaseJobs, crash              37     1137be0f  10             1           []            5
+extendJobs, stopping            31     df778d73  11             1           []            5
+releaseJobs, interrupted        36     d878776e  11             1           []            5
+releaseJobs, interrupted, all   37     41fa2fbc  11             1           []            5
 releaseJobs, postponing         36     0e219473  7              1           []            5
 releaseJobs, batch cap          38     d44f9255  9              1           []            5
 changeMessage, long delay       26     f8ca5b3a  7              1           []            5

@@ -5,7 +5,7 @@
 
 import { groupId, logIndex } from "@kqueuey/base";
 import type { SyncQueueCommand } from "../src/format/catalogue/sync-commands.ts";
-import { KEEP_DEADLINE } from "../src/format/commands/job-commands.ts";
+import { KEEP_DEADLINE, KEEP_DEADLINE_STOPPING } from "../src/format/commands/job-commands.ts";
 import { encodeLimitMemory } from "../src/format/limits/limit-memory-command.ts";
 import { type Job, jobFor, PLAIN_JOB } from "../src/format/messages/job-record.ts";
 import { encodeReportRoom, encodeShip } from "../src/format/transfers/transfer-commands.ts";
@@ -282,6 +282,26 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
     op: "releaseJobs",
     queue,
     lease: [1, 2, 3],
+    isFlagged: true,
+  }),
+  "extendJobs, stopping": encodeJobCommand({
+    op: "extendJobs",
+    queue,
+    lease: [1, 2, KEEP_DEADLINE_STOPPING],
+    progress: "",
+  }),
+  "releaseJobs, interrupted": encodeJobCommand({
+    op: "releaseJobs",
+    queue,
+    lease: [1, 2, 3],
+    isInterrupted: true,
+  }),
+  "releaseJobs, interrupted, all": encodeJobCommand({
+    op: "releaseJobs",
+    queue,
+    lease: [1, 2, 3],
+    isInterrupted: true,
+    usesRetryPolicy: true,
     isFlagged: true,
   }),
   "releaseJobs, postponing": encodeJobCommand({

@@ -50,7 +50,10 @@ export type JobCommand = {
   | { readonly op: "sendJobs" | "sendFifoJobs"; readonly messages: readonly TestJob[] }
   | { readonly op: "extendJobs"; readonly lease: TestLease; readonly progress: string }
   | ({ readonly op: "releaseJobs"; readonly lease: TestLease } & Partial<
-      Pick<JobRelease, "usesRetryPolicy" | "isPostponed" | "batchCap" | "holdGroupMs" | "failure">
+      Pick<
+        JobRelease,
+        "usesRetryPolicy" | "isPostponed" | "isInterrupted" | "batchCap" | "holdGroupMs" | "failure"
+      >
     >)
   | {
       readonly op: "complete";
@@ -135,11 +138,14 @@ export function encodeJobCommand(command: JobCommand): Uint8Array {
       const {
         usesRetryPolicy = false,
         isPostponed,
+        isInterrupted,
         batchCap,
         holdGroupMs = 0,
         failure = "",
       } = command;
-      const leases = [{ ...lease, usesRetryPolicy, isPostponed, batchCap, holdGroupMs, failure }];
+      const leases = [
+        { ...lease, usesRetryPolicy, isPostponed, isInterrupted, batchCap, holdGroupMs, failure },
+      ];
       encodeReleaseJobs(writer, { ...to, leases });
       break;
     }

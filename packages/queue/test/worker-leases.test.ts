@@ -1,9 +1,9 @@
-/** Tests claims, suspects and the grace after an outage. Every entry is followed by a restore from a checkpoint. */
+/** Tests claims, suspects, interruptions and the grace after an outage. A restore from a checkpoint follows each entry. */
 import { must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
+import { KEEP_DEADLINE, KEEP_DEADLINE_STOPPING } from "../src/format/commands/job-commands.ts";
 import { HOUSEKEEPING_STEPS_MAX, LEASE_TOTAL_MS_MAX } from "../src/format/limits.ts";
 import {
-  KEEP_DEADLINE,
   LAST_ATTEMPT,
   type QueueAttributeChanges,
   SETTLED,
@@ -12,7 +12,7 @@ import {
 import { encodeCommand, type TestLease } from "./commands.ts";
 import { type PlainOutcome, resumed } from "./driver.ts";
 import { leasesIn } from "./fixtures.ts";
-import { deadLettersTo, FIFO_QUEUE, JobDriver } from "./job-driver.ts";
+import { atOnce, deadLettersTo, FIFO_QUEUE, JobDriver } from "./job-driver.ts";
 
 const LEASE_MS = 1_000;
 const GRACE_MS = 15_000;
@@ -60,7 +60,7 @@ class WorkerDriver extends JobDriver {
     flags: { isFlagged?: boolean; revives?: boolean } = {},
   ): unknown {
     const lease = [this.held[0], this.held[1], ms] as const;
-    if (ms === KEEP_DEADLINE)
+    if (ms === KEEP_DEADLINE || ms === KEEP_DEADLINE_STOPPING)
       return this.job({ op: "extendJobs", queue: 1, lease, progress: "", ...flags })["results"];
     return this.run([{ op, queue: 1, leases: [lease], ...flags }])[0]?.["results"];
   }
@@ -105,6 +105,19 @@ describe.each([
     driver.advance(LEASE_MS);
     expect([driver.take(), driver.take(1, 2)]).toEqual([[], [1]]);
   });
+
+  test.each(["interrupt", "stop expire", "stop renew expire", "stop interrupt"])(
+    "a job that ends with %s ten times uses no attempt, and is dead-lettered the next time",
+    (steps) => {
+      const driver = new WorkerDriver(1, attributes, group);
+      for (let delivery = 1; delivery <= 11; delivery++) {
+        expect(driver.receive()).toMatchObject(LAST);
+        driver.settle("extend", KEEP_DEADLINE, { isFlagged: true });
+        endDelivery(driver, steps);
+      }
+      expect([driver.take(), driver.take(1, 2)]).toEqual([[], [1]]);
+    },
+  );
 });
 
 test("a claim does not revive an expired lease", () => {
@@ -133,12 +146,24 @@ const ENDINGS: Readonly<Record<string, (driver: WorkerDriver) => unknown>> = {
     driver.job({ op: "releaseJobs", queue: 1, lease: driver.held, isPostponed: true }),
   undo: (driver) => driver.settle("undelivered", 0),
   revive: (driver) => driver.settle("extend", LEASE_MS, { revives: true }),
+  renew: (driver) => driver.settle("extend", LEASE_MS),
+  stop: (driver) => driver.settle("extend", KEEP_DEADLINE_STOPPING),
+  interrupt: (driver) =>
+    driver.job({ op: "releaseJobs", queue: 1, lease: driver.held, isInterrupted: true }),
 };
+
+function endDelivery(driver: WorkerDriver, steps: string): void {
+  for (const step of steps.split(" ")) must(ENDINGS[step], step)(driver);
+}
 
 test.each([
   ["expire, expire", "suspect"],
   ["crash, crashWithReason", "suspect"],
   ["crashWithPolicy, postpone, undo, expire, expire, postpone", "suspect"],
+  ["expire, interrupt, stop expire, expire", "suspect"],
+  ["stop undo, stop postpone, expire, expire", "suspect"],
+  [`${"interrupt, ".repeat(11)}stop expire`, "suspect"],
+  ["stop fail revive expire, expire", "suspect"],
   ["expire, fail", "yes"],
   ["fail, expire, expire", "yes"],
   ["fail, expire revive expire", "yes"],
@@ -149,7 +174,7 @@ test.each([
     const driver = new WorkerDriver(3);
     for (const steps of deliveries.split(", ")) {
       driver.receive();
-      for (const step of steps.split(" ")) must(ENDINGS[step], step)(driver);
+      endDelivery(driver, steps);
     }
     expect(driver.receive()).toMatchObject({
       receiveCounts: [3],
@@ -166,6 +191,31 @@ test("a worker learns that the previous two attempts have crashed, also before t
     return crashedTwice;
   });
   expect(reported).toEqual([undefined, undefined, undefined, [1], [1], undefined]);
+});
+
+test("the lease of a stopping worker keeps its share of a limit until it expires", () => {
+  const driver = new WorkerDriver(3, { jobs: { limit: atOnce(1) } });
+  driver.send({});
+  driver.receive();
+  endDelivery(driver, "stop");
+  driver.advance(LEASE_MS - 1);
+  expect(driver.take()).toEqual([]);
+  driver.advance(1);
+  expect(driver.receive()).toMatchObject({ sequences: [1], receiveCounts: [1] });
+});
+
+test("a message that replaces an interrupted one in its slot has all of its own interruptions", () => {
+  const driver = new WorkerDriver(1);
+  driver.receive();
+  driver.run([{ op: "tombstone", queue: 1, leases: [driver.held] }]);
+  for (let message = 0; message < 2; message++) {
+    driver.send({ slot: "s" });
+    for (let count = 0; count < 10; count++) {
+      expect(driver.receive()).toMatchObject({ receiveCounts: [1] });
+      endDelivery(driver, "interrupt");
+    }
+  }
+  expect(driver.depth()).toEqual([1, 0, 0]);
 });
 
 test("a grace protects more leases than two entries can move", () => {

@@ -82,6 +82,8 @@ const RULES = {
   purgeCancelsRunningJobs: { from: 8 },
   /** Workers claim their last attempts, their crashes are counted, and their leases get a grace after an outage. */
   marksWorkerLeases: { from: 9 },
+  /** A worker can flag its leases when it stops, and the first ten interruptions of a message use no attempt. */
+  countsInterruptions: { from: 10 },
 
   // Bounds on the work of one entry
   /** The time until which a message group is parked is replicated, so an entry can leave groups to the next. */

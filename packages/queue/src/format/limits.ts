@@ -130,6 +130,8 @@ export const RATE_PERIOD_MS_MAX = 2_678_400_000;
 export const GROUP_OVERRIDES_MAX = 1_000;
 /** The count of a message's postponements stops at this number, because it is stored in seven bits. */
 export const POSTPONEMENTS_COUNTED_MAX = 100;
+/** The number of interruptions of a message that use no attempt. */
+export const INTERRUPTIONS_MAX = 10;
 /** The longest hold of a message group: one day. */
 export const GROUP_HOLD_MS_MAX = 86_400_000;
 /** The maximum number of a queue's message groups whose rate or hold is tracked. Further groups are not limited. */

@@ -133,6 +133,9 @@ release, crash                  1        admitted         direct
 fail, crash                     2        admitted         direct
 extendJobs, claim               5        admitted         direct
 releaseJobs, crash              5        admitted         direct
+extendJobs, stopping            10       admitted         direct
+releaseJobs, interrupted        10       admitted         direct
+releaseJobs, interrupted, all   10       admitted         direct
 releaseJobs, postponing         6        admitted         direct
 releaseJobs, batch cap          8        admitted         direct
 changeMessage, long delay       6        admitted         direct

@@ -109,6 +109,10 @@ export interface Message {
   grant: Grant | undefined;
   /** The fencing tokens of the latest consecutive attempts that ended in a crash. */
   crashes: number[];
+  /** How many interruptions have used no attempt. */
+  interruptions: number;
+  /** The fencing token of the lease whose worker has said that it is stopping, until that attempt ends. */
+  stoppingToken: number | undefined;
   /** True if a retried FIFO receive attempt returned this lease again. The grant can then no longer be undone. */
   isRegranted: boolean;
   /** The index of the purge that cancelled the message while it was running. */

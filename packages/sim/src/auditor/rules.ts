@@ -22,7 +22,7 @@ import {
   type Queue,
   setState,
 } from "./model.ts";
-import { endAttempt, graceUntil } from "./worker-leases.ts";
+import { endAttempt, graceUntil, tryInterrupt } from "./worker-leases.ts";
 
 /** The maximum number of expirations processed in one entry. The rest wait for the next entry. */
 const TIME_STEPS_MAX = 1_024;
@@ -166,6 +166,8 @@ export class Rules {
       grant: undefined,
       isRegranted: false,
       crashes: [],
+      interruptions: 0,
+      stoppingToken: undefined,
       fate: undefined,
       leftAt: 0,
       departures: [],
@@ -353,6 +355,7 @@ export class Rules {
     });
     queue.fifo?.groups.leave(message);
     message.crashes = [];
+    message.interruptions = 0;
     const history =
       to.purpose === "dead-letter" ? { source: queue.publicId, count } : { source: 0, count: 0 };
     const times = { index: at.index, fromMs: at.now, untilMs: Number.POSITIVE_INFINITY };
@@ -464,7 +467,10 @@ export class Rules {
       grant.deadlines.push(untilMs);
       message.visibleAt = untilMs;
       this.#timers.push({ atMs: untilMs, message });
-    } else if (grant?.worker?.isUnclaimed === true) {
+    } else if (
+      grant?.worker?.isUnclaimed === true ||
+      (message.stoppingToken === message.token && tryInterrupt(message))
+    ) {
       endLease(message, "deadline", at.now);
       message.count -= 1;
       message.token = 0;

@@ -1,4 +1,4 @@
-/** The reference implementation of claims, crashes and the grace after an outage. */
+/** The reference implementation of claims, crashes, interruptions and the grace after an outage. */
 
 import type { Message } from "./model.ts";
 
@@ -6,6 +6,7 @@ import type { Message } from "./model.ts";
 export const LEASE_TOTAL_MS_MAX = 43_200_000;
 const GRACE_MS = 15_000;
 const GRACES_MAX = 15;
+const INTERRUPTIONS_MAX = 10;
 
 /** Protects a message's last lease if it is a worker's. Unlike the state machine, the model visits every message. */
 export function grantGrace({ grant }: Message, now: number): void {
@@ -21,10 +22,17 @@ export function graceUntil({ grant }: Message): number {
     : 0;
 }
 
+/** Counts an interruption, and returns whether it uses no attempt. */
+export function tryInterrupt(message: Message): boolean {
+  message.interruptions += 1;
+  return message.interruptions <= INTERRUPTIONS_MAX;
+}
+
 /** Records the end of a counted attempt. */
 export function endAttempt(message: Message, isCrash: boolean): void {
   const { grant } = message;
   if (grant?.worker !== undefined) grant.worker.isUnclaimed = false;
+  message.stoppingToken = undefined;
   if (!isCrash) message.crashes = [];
   else if (grant?.worker !== undefined) message.crashes.push(grant.token);
 }

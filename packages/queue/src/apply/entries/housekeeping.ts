@@ -27,7 +27,13 @@ import { expireHistories } from "../history/recording.ts";
 import { extendByGrace } from "../leases/lease-grace.ts";
 import { LEASE_EXPIRED, retryExpiredLease } from "../leases/retry.ts";
 import { undoLease } from "../leases/settle.ts";
-import { isUnclaimed, observeFailure, recordAttemptEnd } from "../leases/worker-leases.ts";
+import {
+  isStopping,
+  isUnclaimed,
+  observeFailure,
+  recordAttemptEnd,
+  tryCountInterruption,
+} from "../leases/worker-leases.ts";
 import { deleteMessage, detach, putReady } from "../messages/state-transitions.ts";
 import { stepMoves } from "../moves/move.ts";
 import { awaitsDelayChange, continueDelayChanges } from "../queues/fifo-delay.ts";
@@ -77,7 +83,10 @@ function expireDeadline(core: Core, page: QueuePage, position: number): void {
   core.chain.number(page.queue.id);
   core.chain.number(page.firstSequence + position);
   if (wasLeased && extendByGrace(core, page, position)) return;
-  if (isUnclaimed(page, position)) {
+  if (
+    isUnclaimed(page, position) ||
+    (isStopping(page, position) && tryCountInterruption(core, page, position))
+  ) {
     core.chain.mix(STEP.settle);
     undoLease(core, page, position);
     return;

@@ -5,6 +5,7 @@ import {
   type JobExtension,
   type JobRelease,
   KEEP_DEADLINE,
+  KEEP_DEADLINE_STOPPING,
   readExtendJobs,
   readReleaseJobs,
 } from "../../format/commands/job-commands.ts";
@@ -27,15 +28,28 @@ import { isCancelled, recordFailedAttempt } from "../messages/job-index.ts";
 import { countPostponement, restartRetention } from "../messages/retention.ts";
 import { detach } from "../messages/state-transitions.ts";
 import { policyDelayMs, retryAfter } from "./retry.ts";
-import { checkLease, completeSettle, hasLeaseEnded, settle, uncountReceive } from "./settle.ts";
-import { claimLease, observeFailure, recordAttemptEnd } from "./worker-leases.ts";
+import {
+  checkLease,
+  completeSettle,
+  hasLeaseEnded,
+  settle,
+  uncountReceive,
+  undoLease,
+} from "./settle.ts";
+import {
+  claimLease,
+  flagStopping,
+  observeFailure,
+  recordAttemptEnd,
+  tryCountInterruption,
+} from "./worker-leases.ts";
 
 /** Applies `extendJobs`. */
 export function applyExtendJobs(core: Core, call: Call): void {
   settleEach(core, call, readExtendJobs(call.reader()), (queue, lease) => {
     const { progress } = lease;
     const result =
-      lease.ms === KEEP_DEADLINE
+      lease.ms === KEEP_DEADLINE || lease.ms === KEEP_DEADLINE_STOPPING
         ? keepDeadline(core, queue, lease)
         : settle(core, queue, { kind: "extend", failure: "", ...lease });
     const found = progress === "" ? undefined : locate(queue, lease.sequence);
@@ -59,6 +73,7 @@ function keepDeadline(core: Core, queue: QueueState, lease: JobExtension): numbe
   // The caller may store a progress report.
   core.touch(page);
   if (lease.isFlagged === true) claimLease(core, page, position);
+  if (lease.ms === KEEP_DEADLINE_STOPPING) flagStopping(core, page, position);
   return isCancelled(page, position) ? SETTLED.cancelled : SETTLED.ok;
 }
 
@@ -111,7 +126,10 @@ function release(core: Core, queue: QueueState, lease: JobRelease): number {
   const { ms, failure, usesRetryPolicy, holdGroupMs } = lease;
   core.touch(page);
   if (lease.isPostponed === true) return postpone(core, found, lease);
-  recordAttemptEnd(core, page, position, lease.isFlagged === true && ms !== DEAD_LETTER_NOW);
+  if (lease.isInterrupted === true && tryCountInterruption(core, page, position))
+    return undoLease(core, page, position);
+  const isCrash = lease.isFlagged === true || lease.isInterrupted === true;
+  recordAttemptEnd(core, page, position, isCrash && ms !== DEAD_LETTER_NOW);
   storeFailure(core, page, position, failure);
   if (failure !== "" || usesRetryPolicy || ms === DEAD_LETTER_NOW) {
     countEvent(queue, "failed");

@@ -5,10 +5,22 @@
  * that, no handler has run, and the receive is undone. A *crash* is a counted attempt of a worker that ended by expiry
  * or with a flagged release. A last attempt that follows two crashes is a *suspect*. Workers run a suspect beside no
  * other job that has crashed twice.
+ *
+ * From feature level 10, an *interruption* is the end of a delivery that a shutdown has cut short: the worker releases
+ * the job as interrupted, or the lease expires after the worker has flagged it as stopping. The first ten interruptions
+ * of a message in its queue use no attempt. Each further one is a crash, so that a job which provokes shutdowns ends.
  */
 
 import { LAST_ATTEMPT } from "../../format/commands/outcome.ts";
+import { INTERRUPTIONS_MAX } from "../../format/limits.ts";
 import type { Core } from "../../state/core.ts";
+import {
+  clearStopping,
+  FLAG_STOPPING,
+  INTERRUPTIONS_MASK,
+  interruptionsOf,
+  setInterruptions,
+} from "../../state/pages/interruptions.ts";
 import {
   CRASHES_MASK,
   keepMarks,
@@ -68,6 +80,26 @@ export function claimLease(core: Core, page: QueuePage, position: number): void 
   keepMarks(page, position, ~MARK_UNCLAIMED);
 }
 
+/** Records that the worker of a lease is stopping. Renewals keep this flag, and the end of the lease clears it. */
+export function flagStopping(core: Core, page: QueuePage, position: number): void {
+  setInterruptions(page, position, interruptionsOf(page, position) | FLAG_STOPPING);
+  core.chain.mix(interruptionsOf(page, position));
+}
+
+/** Whether the message is leased to a worker that is stopping. */
+export function isStopping(page: QueuePage, position: number): boolean {
+  return (interruptionsOf(page, position) & FLAG_STOPPING) !== 0;
+}
+
+/** Counts an interruption that uses no attempt. Returns false if the message has had all of those. */
+export function tryCountInterruption(core: Core, page: QueuePage, position: number): boolean {
+  const count = interruptionsOf(page, position) & INTERRUPTIONS_MASK;
+  if (count >= INTERRUPTIONS_MAX) return false;
+  setInterruptions(page, position, count + 1);
+  core.chain.mix(count + 1);
+  return true;
+}
+
 /** Records how a counted attempt has ended. */
 export function recordAttemptEnd(
   core: Core,
@@ -81,6 +113,7 @@ export function recordAttemptEnd(
       page.token(position),
       page.visibleAt(position) <= core.now,
     );
+  clearStopping(page, position);
   if (marksOf(page, position) === 0) return;
   if (!isCrash) setMarks(page, position, marksOf(page, position) & MARK_WORKER);
   else if (isWorkerLease(page, position))

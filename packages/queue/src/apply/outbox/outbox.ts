@@ -8,6 +8,7 @@ import { sizeOfClass } from "../../format/messages/size-class.ts";
 import { type Core, STEP } from "../../state/core.ts";
 import type { Located } from "../../state/message-location.ts";
 import { isShipped, movesIn, positionIn, purposeOf } from "../../state/outbox-messages.ts";
+import { setInterruptions } from "../../state/pages/interruptions.ts";
 import { setMarks } from "../../state/pages/lease-marks.ts";
 import { FLAG_LEASE, STATE } from "../../state/pages/page-layout.ts";
 import type { QueueState } from "../../state/queue.ts";
@@ -54,6 +55,7 @@ export function enterLane(core: Core, message: Located, target: number, tag: num
   page.setState(position, STATE.outbox);
   page.setLease(position, entering);
   setMarks(page, position, 0);
+  setInterruptions(page, position, 0);
   page.setTarget(position, tag, target);
   queue.nextOutboxNumber += 1;
   queue.outbox += 1;

@@ -16,6 +16,7 @@ import { sizeClassOf } from "../../format/messages/size-class.ts";
 import type { Core } from "../../state/core.ts";
 import type { Located } from "../../state/message-location.ts";
 import { locate } from "../../state/message-location.ts";
+import { setInterruptions } from "../../state/pages/interruptions.ts";
 import type { Origin } from "../../state/pages/origin.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
 import type { QueueState } from "../../state/queue.ts";
@@ -223,6 +224,7 @@ function replaceInPlace(core: Core, waiting: Located, message: NewMessage, job: 
   core.releasedBodies.add(page.entry(position), 1);
   core.addedBodies.add(core.appliedIndex, 1);
   page.replaceBody(position, core.appliedIndex, message.offset, sizeClassOf(message.length));
+  setInterruptions(page, position, 0);
   if (!sharesId) {
     const { origin = { queue: page.queue.id, sequence } } = message;
     const enqueuedSecond = Math.floor(core.now / 1_000);

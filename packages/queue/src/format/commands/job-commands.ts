@@ -68,6 +68,8 @@ export interface LocatedJob {
 
 /** The duration of an extension that leaves the deadline as it is, and only checks the lease. It needs level 6. */
 export const KEEP_DEADLINE = 0xffff_ffff;
+/** Like `KEEP_DEADLINE`, and also records that the worker of the lease is stopping. It needs level 10. */
+export const KEEP_DEADLINE_STOPPING = 0xffff_fffe;
 
 /** The extension of one lease to `ms` from now. An empty `progress` leaves the last report as it is. */
 export interface JobExtension extends LeaseFlag {
@@ -90,6 +92,11 @@ export interface JobRelease extends LeaseFlag {
   readonly isPostponed?: boolean | undefined;
   /** From feature level 8, and only with `isPostponed`: the new `Job.batchCap`. */
   readonly batchCap?: number | undefined;
+  /**
+   * From feature level 10, and never with `isPostponed`: a shutdown has cut the job short. The other fields apply only
+   * if the interruption counts as a crash.
+   */
+  readonly isInterrupted?: boolean | undefined;
   /** Suspends the leases of the message's group for 0 to 86,400,000 ms. */
   readonly holdGroupMs: number;
   /** At most 256 bytes of UTF-8. */
@@ -97,7 +104,14 @@ export interface JobRelease extends LeaseFlag {
 }
 
 /** The modes of a `JobRelease`. The order must not change, because the index is persisted. */
-const RELEASE_MODES = ["delay", "policy", "postpone", "split"] as const;
+const RELEASE_MODES = [
+  "delay",
+  "policy",
+  "postpone",
+  "split",
+  "interrupt",
+  "interrupt-policy",
+] as const;
 
 /** The queue to which a follow-up message is sent. For a partitioned queue, `target` is not the id of a partition. */
 export interface FollowUpTarget {
@@ -205,7 +219,7 @@ export function encodeExtendJobs(
 export function readExtendJobs(reader: ByteReader): JobExtension[] {
   return readLeases(reader, (isFlagged) => {
     const [sequence, token, ms] = [reader.u48(), reader.u48(), reader.u32()];
-    if (ms > LEASE_MS_MAX && ms !== KEEP_DEADLINE) reader.fail();
+    if (ms > LEASE_MS_MAX && ms < KEEP_DEADLINE_STOPPING) reader.fail();
     return { sequence, token, ms, isFlagged, progress: decodeShortText(reader) };
   });
 }
@@ -221,9 +235,7 @@ export function encodeReleaseJobs(
     writer.u48(lease.sequence);
     writer.u48(lease.token);
     writer.u32(lease.ms);
-    const counted = lease.usesRetryPolicy ? "policy" : "delay";
-    const uncounted = lease.batchCap === undefined ? "postpone" : "split";
-    writer.u8(RELEASE_MODES.indexOf(lease.isPostponed === true ? uncounted : counted));
+    writer.u8(RELEASE_MODES.indexOf(modeOf(lease)));
     writer.u32(lease.holdGroupMs);
     writer.text(lease.failure);
     if (lease.isPostponed === true && lease.batchCap !== undefined) writer.u16(lease.batchCap);
@@ -231,15 +243,23 @@ export function encodeReleaseJobs(
   end(writer, start);
 }
 
+function modeOf(lease: JobRelease): (typeof RELEASE_MODES)[number] {
+  if (lease.isPostponed === true) return lease.batchCap === undefined ? "postpone" : "split";
+  if (lease.isInterrupted === true) return lease.usesRetryPolicy ? "interrupt-policy" : "interrupt";
+  return lease.usesRetryPolicy ? "policy" : "delay";
+}
+
 /** Reads the fields of a `releaseJobs`. */
 export function readReleaseJobs(reader: ByteReader): JobRelease[] {
   return readLeases(reader, (isFlagged) => {
     const [sequence, token, ms] = [reader.u48(), reader.u48(), reader.u32()];
     const mode = decodeChoice(reader, RELEASE_MODES);
-    const usesRetryPolicy = mode === "policy";
+    const usesRetryPolicy = mode === "policy" || mode === "interrupt-policy";
+    const isInterrupted = mode === "interrupt" || mode === "interrupt-policy";
     const isPostponed = mode === "postpone" || mode === "split";
     const holdGroupMs = reader.u32();
-    if (ms > RETRY_DELAY_MS_MAX && (isPostponed || ms !== DEAD_LETTER_NOW)) reader.fail();
+    if (ms > RETRY_DELAY_MS_MAX && (isPostponed || isInterrupted || ms !== DEAD_LETTER_NOW))
+      reader.fail();
     if (holdGroupMs > GROUP_HOLD_MS_MAX) reader.fail();
     return {
       sequence,
@@ -247,6 +267,7 @@ export function readReleaseJobs(reader: ByteReader): JobRelease[] {
       ms,
       usesRetryPolicy,
       isPostponed,
+      isInterrupted,
       isFlagged,
       holdGroupMs,
       failure: decodeShortText(reader),

@@ -8,6 +8,7 @@ import { decodeSyncQueue } from "../catalogue/sync-commands.ts";
 import { RECEIVE_WORKER, receiveFlags } from "../commands/command.ts";
 import {
   KEEP_DEADLINE,
+  KEEP_DEADLINE_STOPPING,
   type LocatedJob,
   readChangeMessage,
   readComplete,
@@ -44,11 +45,11 @@ const LEASE_MS_HIGH_BYTE = 2 + 12 + 3;
 
 type FormVersion = (command: Uint8Array, fields: number) => number;
 
-/** A command with the flags of a worker needs version 10. Without them it needs `version`. */
+/** A command with the flags of a worker needs `version`, and at least version 10. */
 export function unlessFlagged(version: number | FormVersion): FormVersion {
   return (command, fields) => {
-    if (hasWorkerFlags(command)) return 10;
-    return typeof version === "number" ? version : version(command, fields);
+    const unflagged = typeof version === "number" ? version : version(command, fields);
+    return hasWorkerFlags(command) ? Math.max(10, unflagged) : unflagged;
   };
 }
 
@@ -113,15 +114,17 @@ export function changeMessageVersion(command: Uint8Array, fields: number): numbe
   return origin !== undefined || retainsFromDue || includesRunning ? 7 : 6;
 }
 
-/** An `extendJobs` needs version 7 if it keeps a deadline. */
+/** An `extendJobs` needs version 7 if it keeps a deadline, and version 11 if it reports a stopping worker. */
 export function extendJobsVersion(command: Uint8Array, fields: number): number {
   const leases = readExtendJobs(new ByteReader(command, fields));
+  if (leases.some(({ ms }) => ms === KEEP_DEADLINE_STOPPING)) return 11;
   return leases.some(({ ms }) => ms === KEEP_DEADLINE) ? 7 : 6;
 }
 
-/** A `releaseJobs` needs version 7 if it postpones a message, and version 9 if it sets a batch cap. */
+/** A `releaseJobs` needs version 7 for a postponement, 9 for a batch cap, and 11 for an interruption. */
 export function releaseJobsVersion(command: Uint8Array, fields: number): number {
   const leases = readReleaseJobs(new ByteReader(command, fields));
+  if (leases.some(({ isInterrupted }) => isInterrupted)) return 11;
   if (leases.some(({ batchCap }) => batchCap !== undefined)) return 9;
   return leases.some(({ isPostponed }) => isPostponed) ? 7 : 6;
 }

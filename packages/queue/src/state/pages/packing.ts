@@ -38,6 +38,7 @@ export function packPage(page: Page): void {
   page.tokenHighs = pickHighs(page.tokenHighs);
   page.firstReceivedHighs = pickHighs(page.firstReceivedHighs);
   page.marks &&= pickRows(page.marks, new Uint8Array(from.length), from);
+  page.interruptions &&= pickRows(page.interruptions, new Uint8Array(from.length), from);
   page.origin = pick(page.origin, ORIGIN_WORDS);
   page.notifications = pick(page.notifications, NOTIFICATION_WORDS);
   page.chain = pick(page.chain, 1);

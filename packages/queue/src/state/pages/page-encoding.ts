@@ -6,6 +6,7 @@ import type { Job } from "../../format/messages/job-record.ts";
 import { encodeOptionalJob } from "../../format/messages/job-record.ts";
 import { writeBaseRows } from "./base-rows.ts";
 import type { FailureReasons } from "./failure-reasons.ts";
+import { encodeInterruptions, hasInterruptions, type InterruptedPage } from "./interruptions.ts";
 import { type MarkedPage, marksOf } from "./lease-marks.ts";
 import { COUNT_IN_TABLE, LEASE_MS_BITS } from "./lease-plane.ts";
 import type { NotificationPage } from "./notifications.ts";
@@ -38,9 +39,11 @@ export const NOTIFICATION_PAGE_UNIT_VERSION = 5;
 export const RUN_PAGE_UNIT_VERSION = 6;
 /** The unit version of a page with marks. The rows' version follows the header, and marks end a row with a lease. */
 export const MARKED_PAGE_UNIT_VERSION = 7;
+/** The unit version of a page with interruptions. It is written like a page with marks, and they follow its rows. */
+export const INTERRUPTED_PAGE_UNIT_VERSION = 8;
 
 /** The parts of a `Page` that are stored. */
-interface StoredPage extends MarkedPage, NotificationPage, RunPage {
+interface StoredPage extends MarkedPage, InterruptedPage, NotificationPage, RunPage {
   readonly queue: { readonly id: number; readonly failures: FailureReasons };
   readonly firstSequence: number;
   readonly size: number;
@@ -70,15 +73,20 @@ export function pageUnitVersion(page: StoredPage): number {
 /** Appends the checkpoint unit of a page. It has runs if they are allowed and can express the page, and else rows. */
 export function encodePage(writer: ByteWriter, page: StoredPage, allowsRuns: boolean): void {
   const version = pageUnitVersion(page);
-  const isMarked = hasMarks(page);
-  const hasRuns =
-    allowsRuns && !isMarked && version === PAGE_UNIT_VERSION && tryEncodeAsRuns(writer, page);
-  if (!hasRuns) encodeAsRows(writer, page, version, isMarked);
+  const unitVersion = markedUnitVersion(page) ?? version;
+  const hasRuns = allowsRuns && unitVersion === PAGE_UNIT_VERSION && tryEncodeAsRuns(writer, page);
+  if (!hasRuns) encodeAsRows(writer, page, version, unitVersion);
+  if (unitVersion === INTERRUPTED_PAGE_UNIT_VERSION) encodeInterruptions(writer, page);
   encodeReceivers(writer, page);
 }
 
-/** Whether any live message of the page has marks. */
-export function hasMarks(page: StoredPage): boolean {
+/** Returns the unit version of a page with marks or interruptions, and undefined for any other page. */
+export function markedUnitVersion(page: StoredPage): number | undefined {
+  if (hasInterruptions(page)) return INTERRUPTED_PAGE_UNIT_VERSION;
+  return hasMarks(page) ? MARKED_PAGE_UNIT_VERSION : undefined;
+}
+
+function hasMarks(page: StoredPage): boolean {
   for (let position = 0; position < page.used && page.marks !== undefined; position++)
     if (marksOf(page, position) !== 0 && page.state(position) !== STATE.dead) return true;
   return false;
@@ -106,9 +114,10 @@ function encodeAsRows(
   writer: ByteWriter,
   page: StoredPage,
   version: number,
-  isMarked: boolean,
+  unitVersion: number,
 ): void {
-  encodePageHeader(writer, page, isMarked ? MARKED_PAGE_UNIT_VERSION : version);
+  const isMarked = unitVersion >= MARKED_PAGE_UNIT_VERSION;
+  encodePageHeader(writer, page, unitVersion);
   if (isMarked) writer.u8(version);
   for (let position = 0; position < page.used; position++) {
     if (page.state(position) === STATE.dead) continue;

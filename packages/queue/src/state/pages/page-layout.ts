@@ -19,6 +19,8 @@
  *
  * mark plane, 1 byte, from the first lease of a worker in the page: see lease-marks.ts.
  *
+ * interruption plane, 1 byte, in pages with a message whose worker has stopped: see interruptions.ts.
+ *
  * origin plane, 28 bytes, in pages that hold a moved message or one whose retention period was restarted:
  *     0, 1, 2  low 32 bits of origin queue, origin sequence, source queue
  *     3  origin queue, high 16 | origin sequence, high 16 << 16

@@ -6,6 +6,7 @@ import type { Job } from "../../format/messages/job-record.ts";
 import { sizeOfClass } from "../../format/messages/size-class.ts";
 import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "../units/units.ts";
 import type { FailureReasons } from "./failure-reasons.ts";
+import { clearStopping } from "./interruptions.ts";
 import { CRASHES_MASK, keepMarks } from "./lease-marks.ts";
 import {
   baseFor,
@@ -98,6 +99,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   firstReceivedBase: number = NO_BASE;
   firstReceivedHighs: Uint16Array | undefined = undefined;
   marks: Uint8Array | undefined = undefined;
+  interruptions: Uint8Array | undefined = undefined;
   origin: Uint32Array | undefined = undefined;
   notifications: Uint32Array | undefined = undefined;
   /** False if no message of the page has an origin queue. It may differ between replicas. */
@@ -409,6 +411,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     this.setFlag(position, FLAG_LEASE);
     // The other marks describe the previous token.
     keepMarks(this, position, CRASHES_MASK);
+    clearStopping(this, position);
   }
 
   /**

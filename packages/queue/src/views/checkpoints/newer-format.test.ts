@@ -12,7 +12,7 @@ test("entries and units above the supported version are reported as newer", () =
     header: LEVEL_MAX + 1,
     queue: 32,
     catalogue: 16,
-    page: 7,
+    page: 8,
     requests: 1,
     moves: 6,
     fifo: 2,

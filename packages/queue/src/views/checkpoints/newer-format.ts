@@ -16,7 +16,7 @@ const UNIT_VERSIONS_MAX: ReadonlyMap<number, number> = new Map([
   [UNIT_KIND.header, rulesOf(LEVEL_MAX).headerVersion],
   [UNIT_KIND.queue, 32],
   [UNIT_KIND.catalogue, 16],
-  [UNIT_KIND.page, 7],
+  [UNIT_KIND.page, 8],
   [UNIT_KIND.requests, 1],
   [UNIT_KIND.moves, 6],
   [UNIT_KIND.fifo, 2],

@@ -7,13 +7,15 @@ import { decodeJob } from "../../format/messages/job-record.ts";
 import { sizeOfClass } from "../../format/messages/size-class.ts";
 import { decodeFlag } from "../../format/queues/job-attributes.ts";
 import type { Core } from "../../state/core.ts";
+import { decodeInterruptions } from "../../state/pages/interruptions.ts";
 import { setMarks } from "../../state/pages/lease-marks.ts";
 import { decodeLease } from "../../state/pages/lease-plane.ts";
 import { setNotification } from "../../state/pages/notifications.ts";
 import {
-  hasMarks,
+  INTERRUPTED_PAGE_UNIT_VERSION,
   JOB_PAGE_UNIT_VERSION,
   MARKED_PAGE_UNIT_VERSION,
+  markedUnitVersion,
   NOTIFICATION_PAGE_UNIT_VERSION,
   PAGE_UNIT_VERSION,
   pageUnitVersion,
@@ -53,7 +55,7 @@ export function decodePage(
 ): DecodedPage | undefined {
   const reader = new ByteReader(unit.bytes);
   const version = reader.u8();
-  if (version < PAGE_UNIT_VERSION || version > MARKED_PAGE_UNIT_VERSION) return undefined;
+  if (version < PAGE_UNIT_VERSION || version > INTERRUPTED_PAGE_UNIT_VERSION) return undefined;
   if (reader.u48() !== unit.queue.id) return undefined;
   const firstSequence = reader.u48();
   const baseSecond = reader.u48();
@@ -93,7 +95,7 @@ function decodeGroups(page: QueuePage, reader: ByteReader): boolean {
 }
 
 function decodeRows(core: Core, page: QueuePage, reader: ByteReader, unitVersion: number): boolean {
-  const isMarked = unitVersion === MARKED_PAGE_UNIT_VERSION;
+  const isMarked = unitVersion >= MARKED_PAGE_UNIT_VERSION;
   const version = isMarked ? reader.u8() : unitVersion;
   core.hasServedWorkers ||= isMarked;
   const { queue, used, live } = page;
@@ -115,7 +117,8 @@ function decodeRows(core: Core, page: QueuePage, reader: ByteReader, unitVersion
     queue.bodyBytes += sizeOfClass(page.sizeClass(position));
     least = position + 1;
   }
-  return version === pageUnitVersion(page) && isMarked === hasMarks(page);
+  if (unitVersion === INTERRUPTED_PAGE_UNIT_VERSION) decodeInterruptions(reader, page);
+  return version === pageUnitVersion(page) && unitVersion === (markedUnitVersion(page) ?? version);
 }
 
 function decodePosition(

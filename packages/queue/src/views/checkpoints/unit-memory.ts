@@ -28,7 +28,7 @@ export function unitMemory(
     const unitVersion = reader.u8();
     reader.skip(LIVE_OFFSET - 1);
     const live = reader.u16();
-    const version = unitVersion === MARKED_PAGE_UNIT_VERSION ? reader.u8() : unitVersion;
+    const version = unitVersion >= MARKED_PAGE_UNIT_VERSION ? reader.u8() : unitVersion;
     const isPlain = version === PAGE_UNIT_VERSION || version === RUN_PAGE_UNIT_VERSION;
     const jobBytes = isPlain ? 0 : Math.max(0, unit.length - live * ROW_BYTES);
     const heapBytes = expanded(jobBytes, live * OBJECT_BYTES_MAX.message);

@@ -6,9 +6,10 @@
 
 import { acceptsMessages, stateName } from "../../apply/messages/state-transitions.ts";
 import { isInReadyHeap } from "../../apply/order/fair.ts";
-import { DUE_MS_MAX } from "../../format/limits.ts";
+import { DUE_MS_MAX, INTERRUPTIONS_MAX } from "../../format/limits.ts";
 import { checkSubscriptions } from "../../state/catalogue/topic-rules.ts";
 import type { Core } from "../../state/core.ts";
+import { FLAG_STOPPING, interruptionsOf } from "../../state/pages/interruptions.ts";
 import { CRASHES_MASK, MARK_WORKER, marksOf } from "../../state/pages/lease-marks.ts";
 import { COUNT_IN_TABLE } from "../../state/pages/lease-plane.ts";
 import { FLAG_LEASE, FLAG_ORIGIN, STATE } from "../../state/pages/page-layout.ts";
@@ -191,7 +192,10 @@ function checkPage(core: Core, page: QueuePage, count: Count): string | undefine
     if (isRedelivered) redelivered += 1;
     if (state === STATE.fresh) count.fresh += 1;
     if (state === STATE.redelivered) count.redelivered += 1;
-    const found = checkPosition(core, page, position) ?? checkMarks(core, page, position);
+    const found =
+      checkPosition(core, page, position) ??
+      checkMarks(core, page, position) ??
+      checkInterruptions(core, page, position);
     if (found !== undefined) return `${nameOf(page, position)} ${found}`;
     if (page.receiveCount(position) >= COUNT_IN_TABLE) count.inTable += 1;
     if (page.failure(position) !== "") count.failed += 1;
@@ -230,6 +234,16 @@ function checkPosition(core: Core, page: QueuePage, position: number): string | 
   if (page.receivesHere(position) < 0) return "has a lower receive count than on arrival";
   if (state !== STATE.outbox && page.token(position) >= queue.nextToken)
     return "has a fencing token that has not been issued";
+  return undefined;
+}
+
+function checkInterruptions(core: Core, page: QueuePage, position: number): string | undefined {
+  const byte = interruptionsOf(page, position);
+  if (byte === 0) return undefined;
+  if (!core.rules.countsInterruptions) return "has interruptions that its feature level lacks";
+  if ((byte & ~FLAG_STOPPING) > INTERRUPTIONS_MAX) return "has too many interruptions";
+  if ((byte & FLAG_STOPPING) !== 0 && page.state(position) !== STATE.leased)
+    return "has a stopping worker, but is not leased";
   return undefined;
 }
 

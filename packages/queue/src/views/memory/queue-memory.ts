@@ -107,14 +107,15 @@ function addIndex(usage: MemoryUsage, { pages, fifo, fair, topic, stored }: Queu
 }
 
 function addPage(sum: { heap: number; buffers: number }, page: QueuePage): void {
-  const { ready, lease, marks, origin, notifications, chain, tree, rows } = page;
+  const { ready, lease, marks, interruptions, origin, notifications, chain, tree, rows } = page;
   sum.heap += HEAP_BYTES.page + HEAP_BYTES.array + 8 * (page.receivers?.length ?? 0);
   // The messages of one receive are usually neighbours, and share their receiver.
   page.receivers?.forEach((receiver, row, all) => {
     if (receiver !== undefined && receiver !== all[row + 1]) sum.heap += HEAP_BYTES.receiver;
   });
   sum.buffers += page.baseBytes;
-  for (const array of [ready, lease, marks, origin, notifications, chain, tree, rows]) {
+  const arrays = [ready, lease, marks, interruptions, origin, notifications, chain, tree, rows];
+  for (const array of arrays) {
     if (array === undefined) continue;
     sum.heap += HEAP_BYTES.array;
     sum.buffers += array.byteLength;

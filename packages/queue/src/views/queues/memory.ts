@@ -43,6 +43,7 @@ export function measureMemory(core: Core): MemoryView {
   let tableBytes = core.deadlines.bytes + core.pool.tableBytes + core.histories.budget.bytes;
   for (const page of core.pool.all()) {
     planeBytes += page.baseBytes + page.leaseBytes + (page.marks?.byteLength ?? 0);
+    planeBytes += page.interruptions?.byteLength ?? 0;
     bitmapBytes += page.ready.byteLength;
     originBytes += (page.origin?.byteLength ?? 0) + (page.notifications?.byteLength ?? 0);
     tableBytes += (page.rows?.byteLength ?? 0) + 8 * (page.receivers?.length ?? 0);
@@ -60,8 +61,14 @@ function arraysOf(page: QueuePage): number {
   const optional = [page.lease, page.tokenHighs, page.firstReceivedHighs, page.origin];
   return (
     2 +
-    [...optional, page.chain, page.tree, page.rows, page.notifications, page.marks].filter(
-      (array) => array !== undefined,
-    ).length
+    [
+      ...optional,
+      page.chain,
+      page.tree,
+      page.rows,
+      page.notifications,
+      page.marks,
+      page.interruptions,
+    ].filter((array) => array !== undefined).length
   );
 }

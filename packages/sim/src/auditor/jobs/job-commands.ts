@@ -60,6 +60,8 @@ export interface JobLease {
   readonly text: string;
   readonly usesRetryPolicy: boolean;
   readonly isPostponed: boolean;
+  /** Whether an extension says that its worker is stopping, or a release reports an interruption. */
+  readonly isInterrupted: boolean;
   /** Whether an extension is a claim, or a release reports a crash. */
   readonly isFlagged: boolean;
   readonly holdGroupMs: number;
@@ -129,6 +131,7 @@ const MESSAGE_ACTIONS = ["cancel", "reschedule", "retry"] as const;
 const RUN_ACTIONS = ["tick", "manual", "check", "skip"] as const;
 const KEY_BYTES = 16;
 const DEAD_LETTER_DELAY = 0xffff_ffff;
+const STOPPING_DURATION = 0xffff_fffe;
 /** Added to the priority of a job record that has further fields. */
 const HAS_FIELDS = 4;
 /** These mark a unique message in the priority of its job record and in that of its options. */
@@ -286,15 +289,16 @@ function readLeases(reader: ByteReader, isRelease: boolean): JobLease[] {
   return readFlags(reader).map((isFlagged) => {
     const [sequence, token, word] = [reader.u48(), reader.u48(), reader.u32()];
     const mode = isRelease ? reader.u8() : 0;
-    const [usesRetryPolicy, isPostponed] = [mode === 1, mode === 2];
+    const [usesRetryPolicy, isPostponed] = [mode === 1 || mode === 5, mode === 2];
     const holdGroupMs = isRelease ? reader.u32() : 0;
-    const ms = word === DEAD_LETTER_DELAY ? undefined : word;
+    const ms = word === DEAD_LETTER_DELAY || word === STOPPING_DURATION ? undefined : word;
     return {
       sequence,
       token,
       ms,
       usesRetryPolicy,
       isPostponed,
+      isInterrupted: word === STOPPING_DURATION || mode === 4 || mode === 5,
       holdGroupMs,
       isFlagged,
       text: reader.text(),

@@ -7,7 +7,7 @@ import type { Moment } from "../model.ts";
 import { endLease, isRedelivered, type Message, type Queue } from "../model.ts";
 import { type AuditedOutcome, done, jobOutcome, rejected } from "../outcome.ts";
 import type { Rules } from "../rules.ts";
-import { endAttempt } from "../worker-leases.ts";
+import { endAttempt, tryInterrupt } from "../worker-leases.ts";
 import type { Completion, JobCommand, JobLease, JobSend, MessageChange } from "./job-commands.ts";
 import { PLAIN_JOB } from "./job-model.ts";
 import {
@@ -110,7 +110,9 @@ export class JobOperations {
         ? stateOfLease(queue, lease, at)
         : this.#leases.settle(queue, "extend", { ms, revives: false, ...lease }, at);
     const message = queue.live.get(lease.sequence);
-    const worker = result === "ok" || result === "cancelled" ? message?.grant?.worker : undefined;
+    const held = result === "ok" || result === "cancelled" ? message : undefined;
+    const worker = held?.grant?.worker;
+    if (held !== undefined && lease.isInterrupted) held.stoppingToken = lease.token;
     if (worker !== undefined && lease.isFlagged) worker.isUnclaimed = false;
     if (result === "ok" && message?.state === "leased" && progress !== "" && !queue.jobs.isCapped)
       message.job = { ...(message.job ?? PLAIN_JOB), progress };
@@ -123,12 +125,19 @@ export class JobOperations {
     if (typeof message === "string") return message;
     if (isExpired(message, at)) return "not-in-flight";
     const { ms, text: failure, usesRetryPolicy, holdGroupMs } = lease;
+    if (lease.isInterrupted && tryInterrupt(message)) {
+      message.count -= 1;
+      message.token = 0;
+      endLease(message, "released", at.now);
+      rules.requeue(message, at);
+      return "ok";
+    }
     if (lease.isPostponed) {
       message.count -= 1;
       message.token = 0;
       restartRetention(message, at.now + (ms ?? 0));
     } else {
-      endAttempt(message, lease.isFlagged && ms !== undefined);
+      endAttempt(message, (lease.isFlagged || lease.isInterrupted) && ms !== undefined);
       storeFailure(message, failure);
       if (failure !== "" || usesRetryPolicy || ms === undefined)
         recordFailedAttempt(message, failure);
