@@ -1,7 +1,7 @@
 /** Tests that a campaign fails if its mix lacks a feature, and that it checks the determinism of every kind of run. */
 import { must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
-import { featuresOfRun, MIX_FEATURES } from "../report/mix.ts";
+import { COMPLETE_MIX_SEEDS_MIN, featuresOfRun, MIX_FEATURES } from "../report/mix.ts";
 import { NO_TALLY } from "../report/progress.ts";
 import { trialsOfSeeds } from "./campaign.ts";
 import { ENGINE_SIMULATOR } from "./engine-simulator.ts";
@@ -28,12 +28,15 @@ test("a default campaign runs one seed in ten twice, with each last digit in tur
 
 describe("the verdict of a campaign", () => {
   test("a campaign that reaches every feature passes", () => {
-    expect(judge(MIX_FEATURES, 80)).toEqual({ exitCode: 0, text: "no violations" });
+    expect(judge(MIX_FEATURES, COMPLETE_MIX_SEEDS_MIN)).toEqual({
+      exitCode: 0,
+      text: "no violations",
+    });
   });
 
-  test.each(MIX_FEATURES)("a campaign of 80 seeds fails if it lacks: %s", (missing) => {
+  test.each(MIX_FEATURES)("a large campaign fails if it lacks: %s", (missing) => {
     const reached = MIX_FEATURES.filter((name) => name !== missing);
-    const { exitCode, text } = judge(reached, 80, ["--first", "5", "--twice"]);
+    const { exitCode, text } = judge(reached, COMPLETE_MIX_SEEDS_MIN, ["--first", "5", "--twice"]);
     expect(exitCode).toBe(4);
     expect(text).toContain(`: ${missing}`);
   });

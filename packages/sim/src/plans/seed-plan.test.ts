@@ -1,6 +1,9 @@
 /** Tests the mix of the plans that consecutive seeds generate. */
+
+import { LEVEL_MIN } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import type { Plan } from "../plan.ts";
+import { COMPLETE_MIX_SEEDS_MIN } from "../report/mix.ts";
 import { type KindChoices, kindOfSeed } from "./run-kind.ts";
 import { planOfSeed } from "./seed-plan.ts";
 
@@ -22,19 +25,21 @@ describe("the plans of a campaign", () => {
   );
 
   test.each(FIRST_SEEDS)(
-    "eighty seeds from %i migrate every old level, some with a dead member",
+    "a complete mix of seeds from %i migrates every old level, some with a dead member",
     (first) => {
-      const old = plansFrom(first, 80).flatMap(({ oldData }) => oldData ?? []);
-      expect(new Set(old.map(({ level }) => level))).toEqual(new Set([1, 2, 3, 4, 5, 6, 7]));
+      const old = plansFrom(first, COMPLETE_MIX_SEEDS_MIN).flatMap(({ oldData }) => oldData ?? []);
+      expect(new Set(old.map(({ level }) => level))).toEqual(
+        new Set(Array.from({ length: LEVEL_MIN - 1 }, (_, at) => at + 1)),
+      );
       expect(old.some(({ deadMember }) => deadMember !== undefined)).toBe(true);
     },
   );
 
   test.each(FIRST_SEEDS)(
-    "eight of eighty seeds from %i raise the level, one without a migration",
+    "a tenth of the seeds from %i raises the level, one of them without a migration",
     (first) => {
-      const plans = plansFrom(first, 80).filter(({ upgrade }) => upgrade);
-      expect(plans).toHaveLength(8);
+      const plans = plansFrom(first, COMPLETE_MIX_SEEDS_MIN).filter(({ upgrade }) => upgrade);
+      expect(plans).toHaveLength(LEVEL_MIN);
       expect(plans.filter(({ oldData }) => oldData === undefined)).toHaveLength(1);
     },
   );
@@ -52,7 +57,9 @@ describe("the plans of a campaign", () => {
   test.each(FIRST_SEEDS)(
     "the seeds from %i upgrade the previous release both with and without partitions",
     (first) => {
-      const plans = plansFrom(first, 160).filter(({ upgrade, oldData }) => upgrade && !oldData);
+      const plans = plansFrom(first, 2 * COMPLETE_MIX_SEEDS_MIN).filter(
+        ({ upgrade, oldData }) => upgrade && !oldData,
+      );
       const arePartitioned = plans.map(({ seed }) => kindOfSeed(seed).partitions);
       expect(new Set(arePartitioned)).toEqual(new Set([true, false]));
     },

@@ -23,7 +23,7 @@ import { putScheduleOf } from "../../../replica/test/job-commands.ts";
 import { runningCluster, ScriptedCluster } from "../harness/scripted-cluster.ts";
 import type { ScriptedNode } from "../harness/scripted-node.ts";
 
-const BOTH_WAYS = /stop all nodes .* rolling upgrade to 1\.1\.0 and run kqueuey cluster upgrade/;
+const BOTH_WAYS = /stop all nodes .* rolling upgrade to [\d.]+ and run kqueuey cluster upgrade/;
 
 /** Returns a cluster with one message at an old level. Nodes that start afterwards run the current release. */
 function oldCluster(level: number): ReturnType<typeof runningCluster> {
