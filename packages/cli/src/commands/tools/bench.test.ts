@@ -13,25 +13,27 @@ test("bench sends, receives and acknowledges, prints its rates and deletes its q
   expect(t.spy.calls.at(-1)).toEqual(["deleteQueue", "kqueuey-bench"]);
 });
 
-test("bench rejects a queue that has messages in any state, and leaves them alone", async () => {
-  const t = setUp();
-  const orders = (await t.client("orders")).queue("orders");
-  await orders.sendBatch(["in flight", "available", { body: "delayed", delayMs: 60_000 }]);
-  await orders.receive();
-  const { code, err } = await t.run("bench", "--queue", "orders", "--messages", "1");
-  expect(code).toBe(5);
-  expect(err).toBe(
-    "kqueuey: UNSAFE: queue orders has 3 messages, which bench would delete: " +
-      "use a new or empty queue, or omit --queue\n",
-  );
-  expect(t.spy.methods).toEqual(["createQueue", "describeQueue"]);
-});
+test.each(["orders", "kqueuey-bench"])(
+  "bench refuses the existing empty queue %s",
+  async (queue) => {
+    const t = setUp();
+    await t.client(queue);
+    const { code, err } = await t.run("bench", "--queue", queue, "--messages", "1");
+    expect(code).toBe(5);
+    expect(err).toContain(`UNSAFE: queue ${queue} already exists`);
+    expect(t.spy.methods).toEqual(["createQueue"]);
+  },
+);
 
-test("bench exits with 5 if messages are not received, and keeps an existing queue", async () => {
+test("bench exits with 5 if messages are not received, and --keep keeps its queue", async () => {
   const t = setUp();
-  const client = await t.client("kqueuey-bench");
-  await client.pauseQueue("kqueuey-bench");
-  const running = t.run("bench", "--messages", "2", "--in-flight", "1", "--json");
+  const client = await t.client();
+  t.spy.stubs.createQueue = async (queue) => {
+    const result = await client.createQueue(queue);
+    await client.pauseQueue(queue);
+    return result;
+  };
+  const running = t.run("bench", "--messages", "2", "--in-flight", "1", "--keep", "--json");
   // Let the long polls time out until the command closes its client.
   await (await t.cluster()).until(() => t.spy.closed > 0);
   const { code, out, err } = await running;

@@ -25,8 +25,6 @@ interface Options extends ClusterOptions {
   readonly keep?: boolean;
 }
 
-/** This queue is reserved for the benchmark, so messages left by an earlier run may be deleted. */
-const DEFAULT_QUEUE = "kqueuey-bench";
 /** The wait time of one receive. After EMPTY_RECEIVES_MAX empty receives in a row, messages count as missing. */
 const WAIT_MS = 2_000;
 const EMPTY_RECEIVES_MAX = 15;
@@ -38,15 +36,13 @@ export function addBench(parent: Command, context: CliContext): void {
     .summary("measure send, receive and acknowledge throughput")
     .description(
       "Sends messages of random bytes while receiving and acknowledging them, then prints " +
-        "throughput and latency. The queue is created and deleted afterwards. An existing queue is " +
-        `kept, but it must be empty, unless it is ${DEFAULT_QUEUE}, because its messages would be ` +
-        "deleted.",
+        "throughput and latency. It creates a queue for this, and deletes it afterwards.",
     )
     .option("--messages <count>", "number of messages", countParser(1, 1_000_000_000), 100_000)
     .option("--size <bytes>", "message body size: 1 to 1MiB", parseSize, 128)
     .option("--batch <count>", "messages per call: 1 to 1000", countParser(1, 1_000), 100)
     .option("--in-flight <count>", "concurrent calls of each kind", countParser(1, 256), 16)
-    .option("--queue <queue>", "the queue to use; it must be new or empty", DEFAULT_QUEUE)
+    .option("--queue <queue>", "the queue to create; it must not exist yet", "kqueuey-bench")
     .option("--keep", "do not delete the queue afterwards");
   addClusterOptions(command, [
     "kqueuey bench",
@@ -75,8 +71,12 @@ interface Run {
 
 async function bench(context: CliContext, client: ClusterClient, options: Options): Promise<void> {
   const { created } = await client.createQueue(options.queue, { signal: context.signal });
-  if (!created && options.queue !== DEFAULT_QUEUE) {
-    await requireEmptyQueue(client, options.queue, context.signal);
+  // Even an empty queue is refused, because an application may send to it at any moment.
+  if (!created) {
+    throw new KQueueyError(
+      "UNSAFE",
+      `queue ${options.queue} already exists, and bench would delete its messages: name a new queue with --queue, or delete this one if an earlier run left it behind`,
+    );
   }
   const run: Run = {
     queue: client.queue(options.queue),
@@ -99,21 +99,8 @@ async function bench(context: CliContext, client: ClusterClient, options: Option
     report(context, run, times);
   } finally {
     run.progress.end();
-    if (created && options.keep !== true) await client.deleteQueue(options.queue);
+    if (options.keep !== true) await client.deleteQueue(options.queue);
   }
-}
-
-/** Throws unless the queue is empty, because the benchmark acknowledges every message that it receives. */
-async function requireEmptyQueue(
-  client: ClusterClient,
-  queue: string,
-  signal: AbortSignal,
-): Promise<void> {
-  const { available, inFlight, delayed } = await client.describeQueue(queue, { signal });
-  const count = available + inFlight + delayed;
-  if (count === 0) return;
-  const why = `queue ${queue} has ${formatMessages(count)}, which bench would delete`;
-  throw new KQueueyError("UNSAFE", `${why}: use a new or empty queue, or omit --queue`);
 }
 
 interface Times {
