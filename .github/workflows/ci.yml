@@ -160,7 +160,7 @@ jobs:
       # This one chart package is both pushed to the registry and attached to the release.
       - run: npm run release -- --image "ghcr.io/${GITHUB_REPOSITORY,,}"
       - name: Check that the chart names the image
-        run: helm template release/kqueuey-chart-*.tgz | grep --fixed-strings "ghcr.io/${GITHUB_REPOSITORY,,}:"
+        run: helm template release/kqueuey-chart-*.tgz --set auth=off | grep --fixed-strings "ghcr.io/${GITHUB_REPOSITORY,,}:"
       - uses: actions/upload-artifact@v6
         with:
           name: release

@@ -45,8 +45,15 @@ tls:
 
 # The name of a Secret with the entry access-keys.yaml. Setting it makes the nodes require access keys (auth: all).
 accessKeysSecret: ""
+# A new release needs either accessKeysSecret or this value. `off` lets anyone who can reach the pods use every queue.
+# `all` requires access keys, whose file you provide in another way.
+auth: ""
 # The name of a Secret with the entry sealing.key, which encrypts the secrets of access keys on disk and in backups.
 sealingKeySecret: ""
+
+# Whether a NetworkPolicy admits only the release's own pods to the peer port. The client port stays open to everyone.
+# If this is unset, a new release gets the policy, and an upgrade neither adds nor removes it.
+networkPolicy: null
 
 # The location of hourly backups: s3://bucket/prefix with credentials from envFrom or the service account, or the path of
 # a ReadWriteMany volume in extraVolumeMounts. See docs/operate/backup.md.

@@ -7,10 +7,17 @@ import { expect, onTestFinished, test } from "vitest";
 import { requireTool } from "../tools/cache.ts";
 import { TOOLS } from "../tools/catalogue.ts";
 import { run, succeeds } from "../tools/run.ts";
-import { CERTIFICATES, CHART, parseObjects, renderChart, validateManifest } from "./manifests.ts";
+import {
+  CERTIFICATES,
+  CHART,
+  OPEN,
+  parseObjects,
+  renderChart,
+  validateManifest,
+} from "./manifests.ts";
 
 const DEPLOY = fileURLToPath(new URL("../../../deploy", import.meta.url));
-const KINDS = ["PodDisruptionBudget", "Service", "Service", "StatefulSet"];
+const KINDS = ["NetworkPolicy", "PodDisruptionBudget", "Service", "Service", "StatefulSet"];
 
 test.for([
   { values: "", kinds: KINDS },
@@ -43,13 +50,18 @@ test("the pods advertise their namespace, and config overrides the chart's setti
   skip,
 }) => {
   const helm = join(requireTool(TOOLS.helm, skip), "env", "bin", "helm");
-  const config = { KQUEUEY_SQS_ACCOUNT: 123_456_789_012, KQUEUEY_DRAIN_TIMEOUT_MS: "20s" };
+  const config = {
+    KQUEUEY_AUTH: false,
+    KQUEUEY_SQS_ACCOUNT: 123_456_789_012,
+    KQUEUEY_DRAIN_TIMEOUT_MS: "20s",
+  };
   const flags = ["--namespace", "prod", "--set-json", `config=${JSON.stringify(config)}`];
   const { output } = await run(helm, ["template", "orders", CHART, ...flags]);
   const settings = Array.from(output.matchAll(/name: KQUEUEY_(\w+), value: "(.*)"/g), (match) =>
     match.slice(1).join("="),
   );
   expect(settings).toEqual([
+    "AUTH=off",
     "CLIENT_URL=http://$(POD_NAME).orders-nodes.prod.svc:9324",
     "CLUSTER_ID=orders",
     "DRAIN_NOTICE_MS=5s",
@@ -177,6 +189,7 @@ test("a numeric image tag keeps its digits", async ({ skip }) => {
     "template",
     "orders",
     CHART,
+    `--set=${OPEN}`,
     "--set-json",
     "image.tag=20270102",
   ]);

@@ -170,7 +170,7 @@ async function openRelease(pool: string, skip: TestContext["skip"]) {
     deploy: async (chart: string, ...flags: string[]): Promise<string> => {
       const values = `nodeSelector.pool=${pool},storage.className=${pool},updateStrategy=OnDelete`;
       const { ok, output } = await cluster.run(helm, [
-        ...["upgrade", "--install", "orders", chart, `--set=${values}`, ...flags],
+        ...["upgrade", "--install", "orders", chart, `--set=auth=off,${values}`, ...flags],
         ...[`--namespace=${pool}`, "--create-namespace"],
       ]);
       if (!ok) throw new Error(output);

@@ -17,6 +17,9 @@ export const CHART: string = fileURLToPath(
 /** The manifests for cert-manager that the manual recommends. */
 export const CERTIFICATES: string = join(CHART, "../../cert-manager/certificates.yaml");
 
+/** The value without which a release that has no access keys does not render. */
+export const OPEN = "auth=off";
+
 /** Returns the objects of a manifest under keys such as `Service/orders`. */
 export function parseObjects(text: string): Readonly<Record<string, unknown>> {
   const objects = parseAllDocuments(text).map((document): unknown => document.toJS());
@@ -34,7 +37,7 @@ export async function renderObjects(
   skip: TestContext["skip"],
 ): Promise<Readonly<Record<string, unknown>>> {
   const helm = join(requireTool(TOOLS.helm, skip), "env", "bin", "helm");
-  return parseObjects(await outputOf(helm, ["template", "orders", CHART, `--set=${values}`]));
+  return parseObjects(await outputOf(helm, ["template", "orders", CHART, ...valueFlags(values)]));
 }
 
 /** Returns the Service that the ServiceMonitor selects. The Prometheus Operator puts its name in the label `service`. */
@@ -59,7 +62,7 @@ export async function renderChart(
   values: string,
 ): Promise<string> {
   const helm = join(helmFolder, "env", "bin", "helm");
-  const settings = values === "" ? [] : ["--set", values];
+  const settings = valueFlags(values);
   await outputOf(helm, ["lint", "--strict", chart, ...settings]);
   const folder = mkdtempSync(join(tmpdir(), "kqueuey-rendered-"));
   onTestFinished(() => rmSync(folder, { recursive: true }));
@@ -72,6 +75,11 @@ export async function renderChart(
 export async function validateManifest(validatorFolder: string, path: string): Promise<unknown> {
   const args = ["validate", join(validatorFolder, "schemas"), path];
   return JSON.parse(await outputOf(join(validatorFolder, "validator"), args));
+}
+
+/** Turns authentication off, unless `values` make a choice. */
+function valueFlags(values: string): string[] {
+  return [...(values.includes("accessKeysSecret=") ? [] : [`--set=${OPEN}`]), `--set=${values}`];
 }
 
 async function outputOf(command: string, args: readonly string[]): Promise<string> {

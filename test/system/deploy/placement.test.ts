@@ -70,7 +70,7 @@ async function place(
     JSON.stringify({ apiVersion: "v1", kind: "List", items }),
   );
   await plane.kubectl("create", "--validate=false", "--filename=pool.json");
-  const settings = `--set=nodeSelector.pool=${pool},storage.className=${pool},${values}`;
+  const settings = `--set=nodeSelector.pool=${pool},storage.className=${pool},auth=off,${values}`;
   const flags = [`--namespace=${pool}`, "--create-namespace", settings];
   expect(await plane.run(helm, ["install", "orders", CHART, ...flags])).toMatchObject({ ok: true });
   return until(

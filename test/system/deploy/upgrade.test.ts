@@ -1,5 +1,5 @@
 /** Installs and upgrades the Helm chart on a real Kubernetes control plane. Each test has its own namespace. */
-import { writeFileSync } from "node:fs";
+import { mkdtempSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, expect, type TestContext, test } from "vitest";
@@ -8,13 +8,17 @@ import { requireTool } from "../tools/cache.ts";
 import { TOOLS } from "../tools/catalogue.ts";
 import { run } from "../tools/run.ts";
 import { ControlPlane } from "./control-plane.ts";
+import { OPEN } from "./manifests.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const CHART = "deploy/helm/kqueuey";
 /** Release 0.2.0, whose chart used the release's name as the cluster id. */
 const EARLIER_COMMIT = "ac25d5c";
+/** Release 1.3.0, whose chart needed no choice of authentication and had no NetworkPolicy. */
+const OPEN_COMMIT = "ea9ffef5b";
 const PODS = ["orders-0", "orders-1", "orders-2"];
 const POD_SPEC = "{.spec.template.spec}";
+const NO_CHOICE = "choose how clients authenticate";
 const WAIT_MS = 120_000;
 
 let started: Promise<ControlPlane> | undefined;
@@ -39,6 +43,7 @@ async function openNamespace(namespace: string, skip: TestContext["skip"]) {
     if (!ok) throw new Error(output);
     return output;
   };
+  const upgrade = (...flags: string[]) => helm("upgrade", "orders", join(ROOT, CHART), ...flags);
   const read = (object: string, path: string) => kubectl("get", object, "-o", `jsonpath=${path}`);
   const status = (value: string) =>
     JSON.stringify({
@@ -52,8 +57,17 @@ async function openNamespace(namespace: string, skip: TestContext["skip"]) {
     kubectl,
     helm,
     read,
-    deploy: (...flags: string[]) =>
-      helm("upgrade", "--install", "orders", join(ROOT, CHART), ...flags),
+    upgrade,
+    deploy: (...flags: string[]) => upgrade("--install", `--set=${OPEN}`, ...flags),
+    /** Installs the chart of an earlier commit, or skips the test if the git history lacks that commit. */
+    installEarlier: async (commit: string, values: string) => {
+      const folder = mkdtempSync(join(plane.folder, "chart-"));
+      const archive = join(folder, "chart.tar");
+      const archived = await run("git", ["archive", "-o", archive, commit, CHART], { cwd: ROOT });
+      if (!archived.ok) skip(`the git history does not have ${commit}`);
+      await run("tar", ["-xf", archive], { cwd: folder });
+      await helm("install", "orders", join(folder, CHART), `--set=${values}`);
+    },
     setting: (name: string) =>
       read(
         "statefulset/orders",
@@ -177,17 +191,57 @@ test("a new release keeps its cluster id, peers and spread through a scale-up, a
   expect(await read("statefulset/orders", POD_SPEC)).toContain("DoNotSchedule");
 });
 
+test("an open release of 1.3.0 stays open and gets no NetworkPolicy through upgrades", async ({
+  skip,
+}) => {
+  const { installEarlier, read, setting, upgrade } = await openNamespace("open", skip);
+  await installEarlier(OPEN_COMMIT, "");
+  for (const flag of ["--reuse-values", "--reset-values"]) {
+    await upgrade(flag);
+    expect(await setting("KQUEUEY_AUTH")).toBe("off");
+    expect(await read("networkpolicies", "{.items[*].metadata.name}")).toBe("");
+  }
+  // The chart's own variable would override a mode in the Secret.
+  await expect(upgrade("--set=envFrom[0].secretRef.name=keys")).rejects.toThrow(NO_CHOICE);
+});
+
+test.for([
+  ["secret", "accessKeysSecret=keys", "all"],
+  ["config", "config.KQUEUEY_AUTH=all", "all"],
+  ["env-from", "envFrom[0].secretRef.name=keys", ""],
+  ["file", "config.KQUEUEY_CONFIG=/etc/kqueuey.yaml", ""],
+] as const)(
+  "an upgrade does not open a release of 1.3.0 that is closed through %s",
+  async ([name, values, mode], { skip }) => {
+    const { installEarlier, setting, upgrade } = await openNamespace(`closed-${name}`, skip);
+    await installEarlier(OPEN_COMMIT, values);
+    await expect(upgrade("--reset-values")).rejects.toThrow(NO_CHOICE);
+    await upgrade(`--set=${values}`);
+    expect(await setting("KQUEUEY_AUTH")).toBe(mode);
+  },
+);
+
+test("a new release needs a choice of authentication, and keeps its NetworkPolicy until it is turned off", async ({
+  skip,
+}) => {
+  const { deploy, read, upgrade } = await openNamespace("new", skip);
+  const policies = () => read("networkpolicies", "{.items[*].metadata.name}");
+  await expect(upgrade("--install")).rejects.toThrow(NO_CHOICE);
+  await deploy();
+  await deploy();
+  expect(await policies()).toBe("orders-peers");
+  await deploy("--set=networkPolicy=false");
+  expect(await policies()).toBe("");
+});
+
 test("a release of the earlier chart keeps its cluster id, its peers and the names in its certificate", async ({
   skip,
 }) => {
-  const { deploy, helm, plane, read, report, setting } = await openNamespace("earlier", skip);
-  const archive = join(plane.folder, "earlier.tar");
-  const archived = await run("git", ["archive", "-o", archive, EARLIER_COMMIT, CHART], {
-    cwd: ROOT,
-  });
-  if (!archived.ok) return skip(`the git history does not have ${EARLIER_COMMIT}`);
-  await run("tar", ["-xf", archive], { cwd: plane.folder });
-  await helm("install", "orders", join(plane.folder, CHART), "--set", "tls.clientSecret=clients");
+  const { deploy, helm, installEarlier, read, report, setting } = await openNamespace(
+    "earlier",
+    skip,
+  );
+  await installEarlier(EARLIER_COMMIT, "tls.clientSecret=clients");
   await report(true, PODS);
   await report(false, ["orders-1"]);
   const peers = await setting("KQUEUEY_PEERS");

@@ -21,6 +21,49 @@ test.for([
   await expect(renderObjects(`${name}=x`, skip)).rejects.toThrow(`${name}: did you mean ${meant}?`);
 });
 
+test.for([
+  ["auth=off", ["off"]],
+  ["auth=false", ["off"]],
+  ["auth=all,envFrom[0].secretRef.name=keys", ["all"]],
+  ["accessKeysSecret=keys", ["all"]],
+  ["auth=null,config.KQUEUEY_AUTH=all", ["all"]],
+  ["auth=null,extraEnv[0].name=KQUEUEY_AUTH,extraEnv[0].value=all", ["all"]],
+] as const)("the values %s give the nodes the mode %s", async ([values, modes], { skip }) => {
+  const pod = podOf((await renderObjects(values, skip))["StatefulSet/orders"]);
+  const env = listAt(listAt(pod, "containers")[0], "env");
+  const variables = env.filter((each) => at(each, "name") === "KQUEUEY_AUTH");
+  expect(variables.map((each) => at(each, "value"))).toEqual(modes);
+});
+
+test.for([
+  ["auth=null", /accessKeysSecret.*auth: off/],
+  ["auth=null,envFrom[0].secretRef.name=s3", /accessKeysSecret.*auth: off/],
+  ["auth=null,initialNodes=3,accessKeySecret=keys", /did you mean accessKeysSecret/],
+  ["auth=off,accessKeysSecret=keys", /accessKeysSecret is set but auth is off/],
+  ["auth=keys", /auth must be off or all/],
+  ["auth=true", /auth must be off or all/],
+  ["networkPolicy.enabled=false", /networkPolicy must be true or false/],
+] as const)("a new release does not render with the values %s", async ([values, why], { skip }) => {
+  await expect(renderObjects(values, skip)).rejects.toThrow(why);
+});
+
+test("the NetworkPolicy admits only the release's nodes to the peer port, and can be turned off", async ({
+  skip,
+}) => {
+  const objects = await renderObjects("", skip);
+  const nodes = at(at(objects["StatefulSet/orders"], "spec"), "selector");
+  expect(at(objects["NetworkPolicy/orders-peers"], "spec")).toEqual({
+    podSelector: nodes,
+    policyTypes: ["Ingress"],
+    ingress: [
+      { ports: [{ port: 9324, protocol: "TCP" }] },
+      { ports: [{ port: 9325, protocol: "TCP" }], from: [{ podSelector: nodes }] },
+    ],
+  });
+  const without = await renderObjects("networkPolicy=false", skip);
+  expect(without).not.toHaveProperty("NetworkPolicy/orders-peers");
+});
+
 test("every name in values.yaml is protected against near misses", async ({ skip }) => {
   const names = readFileSync(join(CHART, "values.yaml"), "utf8").match(/^\w+/gm) ?? [];
   const error = await renderObjects(names.map((name) => `${name}x=1`).join(), skip).catch(String);

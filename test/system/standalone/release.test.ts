@@ -65,7 +65,7 @@ test("Helm renders the same manifests from the chart package as from its sources
   const chart = `kqueuey-chart-${VERSION}.tgz`;
   expect(await build("scripts/release/main.ts", "chart")).toMatchObject({ ok: true });
   expect(readdirSync(folder).sort()).toEqual(["SHA256SUMS", SBOM, chart]);
-  const render = (path: string) => run(helm, ["template", "queue", path]);
+  const render = (path: string) => run(helm, ["template", "queue", path, "--set=auth=off"]);
   const { output } = await render(join(ROOT, "deploy/helm/kqueuey"));
   expect(await render(join(folder, chart))).toEqual({ ok: true, output });
 });
@@ -78,7 +78,9 @@ test("with --image, the chart package defaults to that repository, and SHA256SUM
   const result = await build("scripts/release/main.ts", "chart", "--image", image);
   expect(result).toMatchObject({ ok: true });
   const helmOutput = async (...args: string[]) => (await run(helm, args, { cwd: folder })).output;
-  expect(await helmOutput("template", chart)).toContain(`image: "${image}:${VERSION}"`);
+  expect(await helmOutput("template", chart, "--set=auth=off")).toContain(
+    `image: "${image}:${VERSION}"`,
+  );
   expect(await helmOutput("show", "values", chart)).not.toContain("No image is published");
   expect(readFileSync(join(folder, "SHA256SUMS"), "utf8")).toContain(checksumsOf(folder, [chart]));
 });

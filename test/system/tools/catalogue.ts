@@ -23,6 +23,7 @@ const KUBERNETES_SCHEMAS: Readonly<Record<string, readonly string[]>> = {
     "api__v1",
     "apis__apps__v1",
     "apis__batch__v1",
+    "apis__networking.k8s.io__v1",
     "apis__policy__v1",
   ].map((name) => `api/openapi-spec/v3/${name}_openapi.json`),
   "github.com/prometheus-operator/prometheus-operator@v0.85.0": [

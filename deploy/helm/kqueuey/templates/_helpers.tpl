@@ -46,7 +46,10 @@ and used the release's name as the id. `helm template` cannot look anything up, 
 {{- /* The pods remain while the StatefulSet is recreated with larger volumes. */ -}}
 {{- $pod := dig "spec" "template" (lookup "v1" "Pod" $namespace (printf "%s-0" $name)) $set -}}
 {{- $initialNodes := .Values.initialNodes | default .Values.nodes -}}
-{{- range (first (dig "spec" "containers" (list dict) $pod)).env -}}
+{{- $container := first (dig "spec" "containers" (list dict) $pod) -}}
+{{- $_ := set $result "hasPods" (not (empty $pod)) -}}
+{{- $_ := set $result "auth" (include "kqueuey.authSource" $container) -}}
+{{- range $container.env -}}
 {{- if and (eq .name "KQUEUEY_PEERS") .value }}{{ $initialNodes = len (splitList "," .value) }}{{ end -}}
 {{- end -}}
 {{- if $set -}}
@@ -138,13 +141,14 @@ creates any object, even in the first sync. Such a hook therefore runs in the de
   "KQUEUEY_DRAIN_TIMEOUT_MS" "25s" -}}
 {{- if .Values.tls.clientSecret }}{{ $_ := set $settings "KQUEUEY_CLIENT_TLS_DIRECTORY" "/tls/clients" }}{{ end -}}
 {{- if .Values.tls.peerSecret }}{{ $_ := set $settings "KQUEUEY_PEER_TLS_DIRECTORY" "/tls/peers" }}{{ end -}}
+{{- with include "kqueuey.auth" . }}{{ $_ := set $settings "KQUEUEY_AUTH" . }}{{ end -}}
 {{- if .Values.accessKeysSecret -}}
-{{- $_ := set $settings "KQUEUEY_AUTH" "all" -}}
 {{- $_ := set $settings "KQUEUEY_ACCESS_KEYS_FILE" "/secrets/access-keys/access-keys.yaml" -}}
 {{- end -}}
 {{- if .Values.sealingKeySecret }}{{ $_ := set $settings "KQUEUEY_SEALING_KEY_FILE" "/secrets/sealing-key/sealing.key" }}{{ end -}}
 {{- with .Values.backupTo }}{{ $_ := set $settings "KQUEUEY_BACKUP_TO" . }}{{ end -}}
 {{- range $name, $value := .Values.config }}{{ $_ := set $settings $name $value }}{{ end -}}
+{{- if hasKey $settings "KQUEUEY_AUTH" }}{{ $_ := set $settings "KQUEUEY_AUTH" (include "kqueuey.authText" $settings.KQUEUEY_AUTH) }}{{ end -}}
 {{- range .Values.extraEnv }}{{ $_ := unset $settings .name }}{{ end -}}
 {{- range $name, $value := $settings }}
 {{- /* Helm reads every number in a values file as a float, and would print a large one with an exponent. */}}

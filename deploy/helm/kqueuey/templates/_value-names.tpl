@@ -1,11 +1,11 @@
 {{/*
-Fails if the name of a value is a near miss of a known one. Helm ignores unknown values, so a misspelt accessKeysSecret
-would turn authentication off. Other unknown names pass, because parent charts and deployment tools add their own.
+Fails if the name of a value is a near miss of a known one. Helm ignores unknown values, so a misspelt tls.peerSecret
+would leave the peer port in plaintext. Other unknown names pass, because parent charts and deployment tools add their own.
 */}}
 {{- define "kqueuey.checkValueNames" -}}
 {{- $sections := dict
   "" (list "nodes" "initialNodes" "clusterId" "image" "imagePullSecrets" "config" "storage" "resources" "tls"
-    "accessKeysSecret" "sealingKeySecret" "backupTo" "updateStrategy" "maintenance" "drainNotice"
+    "auth" "accessKeysSecret" "sealingKeySecret" "networkPolicy" "backupTo" "updateStrategy" "maintenance" "drainNotice"
     "terminationGracePeriodSeconds" "hostSpread" "topologyKeys" "podSecurityContext" "nodeSelector" "tolerations"
     "affinity" "priorityClassName" "serviceAccountName" "podLabels" "podAnnotations" "extraEnv" "envFrom" "extraVolumes"
     "extraVolumeMounts" "scaleDownPodAnnotations" "serviceMonitor")

@@ -15,7 +15,7 @@ test("every KQUEUEY_ variable under deploy/ is a configuration key", () => {
     .map((name) => join(DEPLOY, name))
     .filter((path) => statSync(path).isFile());
   const named = files.flatMap((path) => readFileSync(path, "utf8").match(/KQUEUEY_[A-Z_]+/g) ?? []);
-  const known = new Set(describeConfig().match(/KQUEUEY_[A-Z_]+/g));
+  const known = new Set(describeConfig().match(/KQUEUEY_[A-Z_]+/g)).add("KQUEUEY_CONFIG");
   expect(named.length).toBeGreaterThan(10);
   expect([...new Set(named)].filter((name) => !known.has(name))).toEqual([]);
 });
