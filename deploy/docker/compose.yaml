@@ -20,6 +20,8 @@ services:
     ports: ["127.0.0.1:9324:9324"]
     volumes: ["node1:/data"]
     environment: &environment
+      # The ports are published only on loopback. Require access keys before you publish them elsewhere.
+      KQUEUEY_AUTH: "off"
       KQUEUEY_CLUSTER_ID: kqueuey
       KQUEUEY_NODE_ID: 1
       KQUEUEY_CLIENT_URL: http://127.0.0.1:9324

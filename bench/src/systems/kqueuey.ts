@@ -57,6 +57,7 @@ async function start(
   const certificates = join(folder, "certificates");
   const ca = options.security === "tls" ? await issueCertificates(certificates) : undefined;
   const flags = serverFlags(folder, options);
+  const accessKey = options.security === undefined ? undefined : ACCESS_KEY;
   const cluster = await createCluster({
     nodes,
     flags,
@@ -64,7 +65,8 @@ async function start(
     links: options.createLinks,
     directory: (id) => join(folder, `node-${id}`),
     ...(program !== undefined && { program }),
-    ...(ca !== undefined && { certificates, accessKey: ACCESS_KEY }),
+    ...(ca !== undefined && { certificates }),
+    accessKey,
   });
   try {
     const ids = cluster.nodes.map(({ id }) => id);
@@ -73,7 +75,7 @@ async function start(
       cluster.start(id, ca === undefined ? {} : peerTls);
     }
     const url = cluster.url(await cluster.leader());
-    const access = ca === undefined ? {} : { ca: Buffer.from(ca), accessKey: ACCESS_KEY };
+    const access = { accessKey, ...(ca !== undefined && { ca: Buffer.from(ca) }) };
     await until(() => call(url, "QueueService/CreateQueue", { queue: QUEUE }, access), {
       what: `the creation of queue ${QUEUE}`,
     });
@@ -102,7 +104,7 @@ function serverFlags(folder: string, { security, edges, flags = [] }: StartOptio
   if (security === undefined) return all;
   const file = join(folder, "access-keys.yaml");
   writeFileSync(file, `${ACCESS_KEY.id}: ${ACCESS_KEY.secret}\n`, { mode: 0o600 });
-  return [...all, "--auth", security === "tls" ? "all" : "keys", "--access-keys-file", file];
+  return [...all, "--auth", "all", "--access-keys-file", file];
 }
 
 /** Nothing is preloaded without `--profile`, because the monitor's timers would keep the nodes from being idle. */

@@ -30,6 +30,7 @@ export {
 export { backUpTo } from "./backup/repository-writer.ts";
 export { restoreBackup } from "./backup/restore.ts";
 export { accessKeyChecksum, readAccessKeys } from "./config/access-keys.ts";
+export { missingAuthError } from "./config/auth-choice.ts";
 export { parseBackupTo, type RetentionRule, retentionRuleOf } from "./config/backup-syntax.ts";
 export type { ConfigOrigin, ConfigSources, LoadedConfig } from "./config/load.ts";
 export { checkSharedHost, loadConfig } from "./config/load.ts";

@@ -95,8 +95,11 @@ export interface RunningServer extends AsyncDisposable {
   readonly peerAddress: string;
   /** True while the node is still loading its data directory, which does not depend on other nodes. */
   readonly isRecovering?: boolean;
-  /** Resolves when the node has stopped: with the reason after a fatal error, or with undefined after `stop`. */
-  readonly ended: Promise<string | undefined>;
+  /**
+   * Resolves when the node has stopped: with the reason after a fatal error, with CONFIG_INVALID if it lacks a setting
+   * that its cluster makes necessary, or with undefined after `stop`.
+   */
+  readonly ended: Promise<string | KQueueyError | undefined>;
   /** Reloads the access keys and TLS certificates without a restart. */
   reload(): void;
   /** Shuts down gracefully. Further calls wait for the same shutdown. */
@@ -116,7 +119,7 @@ export async function startServer(options: StartOptions): Promise<RunningServer>
 }
 
 class ServerNode implements RunningServer {
-  readonly ended: Promise<string | undefined>;
+  readonly ended: RunningServer["ended"];
   readonly #config: ServerConfig;
   readonly #edges: EdgePlan | undefined;
   readonly #joins: boolean;
@@ -143,8 +146,9 @@ class ServerNode implements RunningServer {
   readonly #backups: BackupScheduler | undefined;
   readonly #monitor: NodeMonitor;
   readonly #declarer: Declarer | undefined;
-  #end: (reason: string | undefined) => void = () => undefined;
+  #end: (reason: string | KQueueyError | undefined) => void = () => undefined;
   #openError: KQueueyError | undefined;
+  #configError: KQueueyError | undefined;
   #releaseLock: (() => Promise<void>) | undefined;
   #clientPort = 0;
   #syncMode: SyncMode = "dsync";
@@ -398,6 +402,10 @@ class ServerNode implements RunningServer {
       startReserve: this.#startReserve,
       encryption: this.#encryption,
       access: this.#access,
+      onMisconfigured: (error) => {
+        this.#configError = error;
+        void this.stop();
+      },
       logger,
       electionTimeoutMs: config.electionTimeoutMs,
     });
@@ -480,7 +488,7 @@ class ServerNode implements RunningServer {
 
   /** Waits until the engine has opened the data directory, and throws if it could not. */
   async #engineOpened(): Promise<void> {
-    let ended: string | undefined;
+    let ended: string | KQueueyError | undefined;
     void this.ended.then((reason) => {
       ended = reason;
     });
@@ -546,7 +554,9 @@ class ServerNode implements RunningServer {
     if (this.#clientPort !== 0) {
       const { drainNoticeMs: noticeMs, drainTimeoutMs: drainMs } = this.#config;
       const steps = shutdownSteps(this.#config.nodeId, this.#engine, this.#peers, this.#clients);
-      await drainNode(steps, { noticeMs, drainMs });
+      // A misconfigured node has never been ready, and the calls that wait on it can only fail.
+      const hasServed = this.#configError === undefined;
+      await drainNode(steps, hasServed ? { noticeMs, drainMs } : { noticeMs: 0, drainMs: 0 });
     }
     await this.#peers.close();
     this.#monitor.flush();
@@ -555,6 +565,6 @@ class ServerNode implements RunningServer {
     await this.#releaseLock?.();
     this.#spare.close();
     this.#logger.info("node.stopped", {});
-    this.#end(undefined);
+    this.#end(this.#configError);
   }
 }

@@ -19,6 +19,7 @@ const TERMINATED = 143;
 /** Lets a command outlast an election on a busy machine. */
 const PATIENT = ["--timeout", "60s"];
 const RECEIVE = ["receive", "orders", "--ack", "--wait", "20s", ...PATIENT];
+const OPEN = { KQUEUEY_AUTH: "off" };
 
 // The first test that runs also builds the image.
 vi.setConfig({ testTimeout: 1_200_000 });
@@ -34,7 +35,9 @@ test("one container serves as PID 1 without privileges, and its successor has it
   const volumes = { "/data": await engine.createVolume("data") };
   const url = "http://127.0.0.1:9324";
   await engine.publish(9324, "queue");
-  const first = await engine.start(() => ({ names: ["first", "queue"], volumes }));
+  const refused = await engine.start(() => ({ names: ["refused"], volumes }));
+  expect(await refused.exited()).toBe(2);
+  const first = await engine.start(() => ({ names: ["first", "queue"], env: OPEN, volumes }));
   await first.ready();
   expect(await first.exec("cat", "/proc/1/cmdline")).toContain("serve");
   const status = await first.exec("cat", "/proc/1/status");
@@ -47,7 +50,7 @@ test("one container serves as PID 1 without privileges, and its successor has it
   await first.exec("kqueuey", "send", "orders", "from the container");
   expect(await stop(first, "SIGKILL")).toBe(KILLED);
 
-  const second = await engine.start(() => ({ names: ["second", "queue"], volumes }));
+  const second = await engine.start(() => ({ names: ["second", "queue"], env: OPEN, volumes }));
   await second.ready();
   expect(await cli(url, ...RECEIVE)).toContain("from the host");
   expect(await cli(url, ...RECEIVE)).toContain("from the container");
@@ -60,7 +63,7 @@ test("a container leaves the mounts, the network and the control groups of the m
 }) => {
   const { engine, sandbox } = await openHost(skip);
   const volumes = { "/data": await engine.createVolume("data") };
-  const container = await engine.start(() => ({ names: ["queue"], volumes }));
+  const container = await engine.start(() => ({ names: ["queue"], env: OPEN, volumes }));
   await container.ready();
   const own = (file: string): string => readFileSync(`/proc/self/${file}`, "utf8").trim();
   expect(await container.exec("cat", "/proc/1/cgroup")).toBe(own("cgroup"));
@@ -143,7 +146,7 @@ test("a node that gets SIGTERM as PID 1 before it listens to signals exits witho
   const data = await engine.createVolume("data");
   const node = await engine.start(() => ({
     names: ["queue"],
-    env,
+    env: { ...OPEN, ...env },
     volumes: { "/data": data, ...volumes },
   }));
   await node.process.waitForOutput(/paused/);

@@ -1,6 +1,6 @@
 /**
  * Builds the Dockerfile and runs the image. Each container has its own network namespace, so the node runs with the
- * image's default settings, and a client cannot reach it at the loopback address that it advertises.
+ * image's listen addresses, and a client cannot reach it at the loopback address that it advertises.
  */
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -70,7 +70,7 @@ async function withNode(
 ): Promise<void> {
   const { buildah, network, volume, entryPoint, defaultArguments, healthCheck } = deployment;
   await buildah.create(name);
-  const enter = deployment.enter(name, "--volume", `${volume}:/data`);
+  const enter = deployment.enter(name, "--volume", `${volume}:/data`, "--env", "KQUEUEY_AUTH=off");
   const [program, ...args] = [...entryPoint, ...defaultArguments];
   const container = new Program(args, { enter, program });
   onTestFailed(() => console.log(container.output));

@@ -24,6 +24,9 @@ const NODE_OPTIONS = ["node-faults.mjs", "wall-clock.mjs"]
   .map((name) => `--import ${new URL(`../lab/${name}`, import.meta.url).href}`)
   .join(" ");
 
+const ADMIN = { id: "AKIDEXAMPLE", secret: "a-secret-for-this-test-only" };
+const ADMIN_ENV = { KQUEUEY_ACCESS_KEY: `${ADMIN.id}:${ADMIN.secret}` };
+
 interface Row {
   readonly fault: string;
   readonly inject: () => Promise<Cluster>;
@@ -31,6 +34,8 @@ interface Row {
   readonly traffic?: (cluster: Cluster) => Promise<unknown>;
   /** Each pattern must match one finding, which is joined with its next step into one line. */
   readonly findings: readonly RegExp[];
+  /** The environment of `doctor`. */
+  readonly env?: Readonly<Record<string, string>>;
   readonly skipReason?: string | undefined;
 }
 
@@ -41,7 +46,12 @@ async function start(options: ClusterOptions = {}, env = {}, attributes = {}): P
     env: (folder) => ({ NODE_OPTIONS, SYSTEM_TEST_CLOCK_FILE: join(folder, "clock"), ...env }),
     ...options,
   });
-  await callWithRetries(cluster.url(1), "QueueService/CreateQueue", { queue, attributes });
+  await callWithRetries(
+    cluster.url(1),
+    "QueueService/CreateQueue",
+    { queue, attributes },
+    { accessKey: options.accessKey },
+  );
   return cluster;
 }
 
@@ -222,16 +232,15 @@ const ROWS: readonly Row[] = [
     fault: "the connection limit of an access key",
     inject: async () => {
       const cluster = await start({
+        accessKey: ADMIN,
         env: (folder) => {
           const file = join(folder, "keys.yaml");
-          writeFileSync(file, "AKIDEXAMPLE: a-secret-for-this-test-only\n");
-          return { KQUEUEY_AUTH: "keys", KQUEUEY_ACCESS_KEYS_FILE: file };
+          writeFileSync(file, `${ADMIN.id}: ${ADMIN.secret}\n`);
+          return { KQUEUEY_AUTH: "all", KQUEUEY_ACCESS_KEYS_FILE: file };
         },
       });
       const args = "key create shop --allow all --connections 1 --json --endpoint".split(" ");
-      const creation = new Program([...args, cluster.url(1)], {
-        env: { KQUEUEY_ACCESS_KEY: "AKIDEXAMPLE:a-secret-for-this-test-only" },
-      });
+      const creation = new Program([...args, cluster.url(1)], { env: ADMIN_ENV });
       await creation.ended();
       const secret = /"secret\w*": ?"([^"]+)"/.exec(creation.output)?.[1];
       writeFileSync(join(cluster.folder, "key"), `shop:${secret ?? expect.fail(creation.output)}`);
@@ -243,6 +252,7 @@ const ROWS: readonly Row[] = [
         `GET /kqueuey.v1.QueueService/ListQueues HTTP/1.1\r\nHost: 127.0.0.1\r\nAuthorization: Basic ${key}\r\n\r\n`,
       );
     },
+    env: ADMIN_ENV,
     findings: [/^WARN.*THROTTLED.*access key shop .*limit of 1 connections.* next: kqueuey top/m],
   },
   {
@@ -347,12 +357,12 @@ const ROWS: readonly Row[] = [
 
 test.for(ROWS.map((row) => [row.fault, row] as const))(
   "doctor explains %s",
-  async ([, { inject, traffic, findings, skipReason }], { skip }) => {
+  async ([, { inject, traffic, findings, env = {}, skipReason }], { skip }) => {
     if (skipReason !== undefined) skip(skipReason);
     const cluster = await inject();
     let report = "";
     const isExplained = async (): Promise<boolean> => {
-      const doctor = new Program(["doctor", "--endpoint", cluster.url(1)]);
+      const doctor = new Program(["doctor", "--endpoint", cluster.url(1)], { env });
       const hasEnded = async (): Promise<boolean> => {
         await traffic?.(cluster);
         return !doctor.running;

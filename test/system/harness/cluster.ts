@@ -168,16 +168,19 @@ export class Cluster {
 
   /**
    * Starts the process of node `id`, without waiting for it to be ready. `enter` is a command prefix that changes the
-   * process's environment, such as its standard output.
+   * process's environment, such as its standard output. `flags` override the node's usual ones.
    */
   start(
     id: number,
     env: Readonly<Record<string, string>> = {},
     enter: readonly string[] = [],
+    flags: readonly string[] = [],
   ): Program {
-    const program = new Program(["serve", ...this.flagsOf(id)], {
+    // An address in a network namespace is not loopback, so its node needs an explicit mode.
+    const auth = this.node(id).host.startsWith("127.") ? {} : { KQUEUEY_AUTH: "off" };
+    const program = new Program(["serve", ...this.flagsOf(id), ...flags], {
       cwd: this.folder,
-      env: { ...this.#env, ...env },
+      env: { ...auth, ...this.#env, ...env },
       enter: [...(this.links?.enter(id) ?? []), ...enter],
       program: this.#versions.get(id),
     });

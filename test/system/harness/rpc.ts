@@ -76,10 +76,11 @@ export async function callWithRetries(
   url: string,
   method: string,
   body: unknown,
+  options: CallOptions = {},
 ): Promise<unknown> {
   const outcome = await until(
     () =>
-      call(url, method, body).then(
+      call(url, method, body, options).then(
         (response) => ({ response }),
         (error: unknown) => {
           if (error instanceof CallFailure && error.retryable) throw error;

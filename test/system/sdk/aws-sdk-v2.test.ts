@@ -5,7 +5,7 @@ import SQS from "aws-sdk/clients/sqs.js";
 import { describe, expect, test } from "vitest";
 import { FIRST_DATA_GROUP } from "../harness/cluster.ts";
 import { startCluster } from "../harness/fixture.ts";
-import { CREDENTIALS, keyFlags, startSigningCluster } from "./scenario.ts";
+import { CREDENTIALS, keyOptions, startSigningCluster } from "./scenario.ts";
 
 const COUNT = 60;
 
@@ -66,7 +66,7 @@ describe("aws-sdk v2", () => {
   });
 
   test("the JavaScript SDK v2 gets the same error codes and statuses as from SQS", async () => {
-    const cluster = await startCluster({ nodes: 1, flags: keyFlags(CREDENTIALS.secretAccessKey) });
+    const cluster = await startCluster({ nodes: 1, ...keyOptions(CREDENTIALS.secretAccessKey) });
     const sqs = client(cluster.url(1));
     const { QueueUrl = "" } = await sqs.createQueue({ QueueName: "errors" }).promise();
     await expect(sqs.getQueueUrl({ QueueName: "nowhere" }).promise()).rejects.toMatchObject({

@@ -14,7 +14,7 @@ import { Producer } from "sqs-producer";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { FIRST_DATA_GROUP } from "../harness/cluster.ts";
 import { startCluster } from "../harness/fixture.ts";
-import { CREDENTIALS, certificates, keyFlags, startSecureCluster } from "./scenario.ts";
+import { CREDENTIALS, certificates, keyOptions, startSecureCluster } from "./scenario.ts";
 
 function client(endpoint: string, credentials = CREDENTIALS, ca?: Buffer): SQSClient {
   const sqs = new SQSClient({
@@ -27,7 +27,7 @@ function client(endpoint: string, credentials = CREDENTIALS, ca?: Buffer): SQSCl
 
 describe("@aws-sdk/client-sqs", () => {
   test("a correctly signed request succeeds, and a wrong secret, unknown key or missing signature gets its SQS error", async () => {
-    const cluster = await startCluster({ nodes: 1, flags: keyFlags(CREDENTIALS.secretAccessKey) });
+    const cluster = await startCluster({ nodes: 1, ...keyOptions(CREDENTIALS.secretAccessKey) });
     const url = cluster.url(1);
     const sqs = client(url);
     const { QueueUrl } = await sqs.send(new CreateQueueCommand({ QueueName: "signed" }));

@@ -10,7 +10,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, onTestFailed, onTestFinished } from "vitest";
-import { type Cluster, FIRST_DATA_GROUP } from "../harness/cluster.ts";
+import { type Cluster, type ClusterOptions, FIRST_DATA_GROUP } from "../harness/cluster.ts";
 import { startCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
 import { ClientProgram } from "./client-program.ts";
@@ -23,7 +23,7 @@ export const CREDENTIALS: { readonly accessKeyId: string; readonly secretAccessK
 
 /** Starts a plaintext three-node cluster that accepts only requests signed with `CREDENTIALS`. */
 export async function startSigningCluster(): Promise<Cluster> {
-  return startCluster({ flags: keyFlags(CREDENTIALS.secretAccessKey) });
+  return startCluster(keyOptions(CREDENTIALS.secretAccessKey));
 }
 
 /**
@@ -35,16 +35,20 @@ export async function startSecureCluster(
 ): Promise<Cluster> {
   const allow = ["watch", ...["manage", "send", "receive"].map((action) => `${action}:${name}`)];
   const key = JSON.stringify({ secret: CREDENTIALS.secretAccessKey, allow });
-  return startCluster({ flags: [...keyFlags(key), ...flags], certificates: await certificates() });
+  return startCluster({ ...keyOptions(key, flags), certificates: await certificates() });
 }
 
-/** Returns the flags that require the access key of `CREDENTIALS`, whose entry in the key file is `key`. */
-export function keyFlags(key: string): string[] {
+/**
+ * Returns the options of a cluster that requires the access key of `CREDENTIALS`, whose entry in the key file is `key`.
+ * The harness gets a key of its own.
+ */
+export function keyOptions(key: string, flags: readonly string[] = []): ClusterOptions {
   const folder = mkdtempSync(join(tmpdir(), "kqueuey-keys-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
   const file = join(folder, "keys.yaml");
-  writeFileSync(file, `${CREDENTIALS.accessKeyId}: ${key}\n`);
-  return ["--auth", "keys", "--access-keys-file", file];
+  const accessKey = { id: "harness", secret: "a-secret-for-this-test-only" };
+  writeFileSync(file, `${CREDENTIALS.accessKeyId}: ${key}\n${accessKey.id}: ${accessKey.secret}\n`);
+  return { flags: ["--auth", "all", "--access-keys-file", file, ...flags], accessKey };
 }
 
 let certificateFolder: string | undefined;

@@ -8,7 +8,7 @@ import { startCluster } from "../harness/fixture.ts";
 import { requireTool } from "../tools/cache.ts";
 import { sourceFolder, TOOLS } from "../tools/catalogue.ts";
 import type { ClientProgram } from "./client-program.ts";
-import { CREDENTIALS, certificates, clientEnv, keyFlags, startProgram } from "./scenario.ts";
+import { CREDENTIALS, certificates, clientEnv, keyOptions, startProgram } from "./scenario.ts";
 
 const cwd = sourceFolder("sdk/python");
 
@@ -20,7 +20,7 @@ test("each subscriber of a boto3 application gets its messages once while the to
   const allow = ["watch", ...rights.map((right) => `${right}:shop-*`)];
   const key = JSON.stringify({ secret: CREDENTIALS.secretAccessKey, allow });
   const cluster = await startCluster({
-    flags: [...keyFlags(key), "--edges", "1"],
+    ...keyOptions(key, ["--edges", "1"]),
     certificates: await certificates(),
   });
   // The application creates its topic first, so the topic is in the first data group.

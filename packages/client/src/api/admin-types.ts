@@ -241,7 +241,7 @@ export interface AccessKeyInfo {
 
 /** Part of every result about access keys, because keys have no effect while authentication is off. */
 export interface WithAuthMode {
-  /** The node's authentication mode: `off`, `keys` or `all`. */
+  /** The node's authentication mode: `off` or `all`. */
   readonly auth: string;
 }
 

@@ -51,6 +51,8 @@ export interface AccessControlDeps {
    * node's configuration.
    */
   readonly isSecured: () => boolean;
+  /** True if the node exits unless its cluster is secured. It then admits no anonymous caller while it catches up. */
+  readonly mustBeSecured?: boolean;
   readonly keys: KeySource;
   readonly settings: ClusterSettings;
   /** Returns the access policy of a queue or topic, or undefined if it has none. */
@@ -111,7 +113,7 @@ export class AccessControl implements Authorizer {
   /** The effective authentication mode. */
   get auth(): AuthMode {
     const { auth, isSecured } = this.#deps;
-    return auth === "all" || isSecured() ? "all" : auth;
+    return auth === "all" || isSecured() ? "all" : "off";
   }
 
   /** Whether the node has caught up with its cluster and therefore knows the effective mode. */
@@ -180,8 +182,9 @@ export class AccessControl implements Authorizer {
       this.#countConnection(id, credentials);
       return id;
     }
-    if (authorization !== undefined && !this.#deps.catchUp.isCaughtUp) throw notCaughtUpError();
-    if (this.auth !== "all") {
+    const needsKeys = authorization !== undefined || this.#deps.mustBeSecured === true;
+    if (needsKeys && !this.#deps.catchUp.isCaughtUp) throw notCaughtUpError();
+    if (this.auth === "off") {
       this.#countConnection(ANONYMOUS, credentials);
       return ANONYMOUS;
     }
@@ -436,11 +439,8 @@ export class AccessControl implements Authorizer {
 
   /** The principal's rights, or undefined if an access key is required and the principal has no valid key. */
   #rightsOf(principal: string): Rights | undefined {
-    const { auth } = this;
-    if (auth === "off") return ALL_RIGHTS;
-    // The `keys` mode covers only SQS and SNS, so anonymous native API calls are allowed.
-    if (principal === ANONYMOUS) return auth === "keys" ? ALL_RIGHTS : undefined;
-    return this.#keyOf(principal).key?.rights;
+    if (this.auth === "off") return ALL_RIGHTS;
+    return principal === ANONYMOUS ? undefined : this.#keyOf(principal).key?.rights;
   }
 
   #keyOf(id: string): KeyLookup {

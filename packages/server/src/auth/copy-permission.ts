@@ -13,7 +13,7 @@ export function createCopyPermission(
 ): CopyPermission {
   const policies = new QueuePolicies(config);
   return ({ topic, queue, isTrusted }, metadata) => {
-    if (config.auth === "off" && metadata.setting(SECURED_SETTING) === undefined) return true;
+    if (config.auth !== "all" && metadata.setting(SECURED_SETTING) === undefined) return true;
     return policies.of(metadata, queue, "queue")?.acceptsCopies(topic, isTrusted) ?? isTrusted;
   };
 }

@@ -14,18 +14,6 @@ describe("exposureWarning", () => {
       allInterfaces,
       "every queue",
     ],
-    [
-      "auth keys on a public address warns about the native API",
-      "keys",
-      allInterfaces,
-      "the native API",
-    ],
-    [
-      "auth keys on loopback warns about the native API, which a proxy may expose",
-      "keys",
-      loopback,
-      "the native API",
-    ],
     ["auth all on loopback produces no warning", "all", loopback, undefined],
     [
       "auth all on a public address without TLS warns about plaintext keys",

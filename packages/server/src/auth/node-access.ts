@@ -1,10 +1,11 @@
 /** Assembles a node's access control from its key file, the cluster's keys, the queue policies and the audit log. */
-import { errorMessage } from "@kqueuey/contract";
+import { errorMessage, type KQueueyError } from "@kqueuey/contract";
 import type { NodeEngine, NodeReport } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { hasReached } from "../broker/calls/call-engine.ts";
 import { runningMoveSources } from "../broker/inspect/queue-stats.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
+import { missingAuthError } from "../config/auth-choice.ts";
 import { formatAddress } from "../config/parse.ts";
 import { readSealingKeys } from "../config/sealing-keys.ts";
 import type { ServerConfig } from "../config/spec.ts";
@@ -47,8 +48,11 @@ export class NodeAccess {
   readonly #config: ServerConfig;
   readonly #logger: Logger;
   readonly #conditions: Conditions;
-  readonly #settings: ClusterSettings;
   readonly #clusterKeys: ClusterKeys;
+  readonly #isCaughtUp: () => boolean;
+  readonly #isSecured: () => boolean;
+  /** Defined if the node may serve only as a member of a secured cluster. */
+  readonly #missingAuth: KQueueyError | undefined;
 
   /** Throws CONFIG_INVALID if the access key file or the sealing key file is unusable. */
   constructor(config: ServerConfig, deps: NodeAccessDeps) {
@@ -56,7 +60,6 @@ export class NodeAccess {
     this.#config = config;
     this.#logger = logger;
     this.#conditions = conditions;
-    this.#settings = settings;
     this.fileKeys = new KeyFile(config.accessKeysFile, logger);
     const changes = createChangeCounter(deps.engine);
     this.#clusterKeys = new ClusterKeys({
@@ -74,14 +77,20 @@ export class NodeAccess {
       host,
       hasSupportKeys: () => hasReached(deps.engine, "hasSupportKeys"),
     });
-    const isCaughtUp = createCatchUpCheck(deps.engine, host.monotonicMs);
+    this.#isCaughtUp = createCatchUpCheck(deps.engine, host.monotonicMs);
+    this.#isSecured = cacheUntilChanged(changes, () => settings.get(SECURED_SETTING) !== undefined);
+    this.#missingAuth = missingAuthError(config);
+    // The gate never opens for a node that must exit, so its callers get a retryable error and move to another node.
+    const mayServe = (): boolean =>
+      this.#isCaughtUp() && (this.#missingAuth === undefined || this.#isSecured());
     const audit = new AuditLog({ node: config.nodeId, logger, wallMs: host.wallMs });
     const policies = new QueuePolicies(config);
     this.access = new AccessControl({
       audit,
       settings,
-      auth: config.auth,
-      isSecured: cacheUntilChanged(changes, () => settings.get(SECURED_SETTING) !== undefined),
+      auth: config.auth ?? "off",
+      isSecured: this.#isSecured,
+      mustBeSecured: this.#missingAuth !== undefined,
       // Keys from the key file take precedence, so that an operator who is locked out can regain access by adding a key
       // to the file.
       keys: { get: (id) => fileKeys.get(id) ?? keys.get(id) },
@@ -90,11 +99,17 @@ export class NodeAccess {
       partitionsOf: (queue) =>
         deps.engine.replica(METADATA_GROUP)?.machine.findQueue(queue)?.partitions,
       topics: () => storedTopicNames(deps.engine),
-      catchUp: new CatchUpGate(host, isCaughtUp, config.requestTimeoutMs),
+      catchUp: new CatchUpGate(host, mayServe, config.requestTimeoutMs),
       host,
       loadAuthenticator: deps.loadAuthenticator,
       onRefusal: deps.onRefusal,
     });
+  }
+
+  /** Returns the error with which the node must exit, once it knows that it would be open without being told to. */
+  refusal(): KQueueyError | undefined {
+    if (this.#missingAuth === undefined || this.access.isCaughtUp) return undefined;
+    return this.#isCaughtUp() && !this.#isSecured() ? this.#missingAuth : undefined;
   }
 
   /**
@@ -136,8 +151,7 @@ export class NodeAccess {
   /** Lists what the joining node `id` must change in its security settings to match this node's. */
   joinProblems(id: number, security: NodeSecurity): readonly string[] {
     const own = securityOf(this.#config, this.#clusterKeys.requiredFingerprints);
-    const isSecured = this.#settings.get(SECURED_SETTING) !== undefined;
-    return securityMismatches({ id, ...security }, { isSecured, ...own });
+    return securityMismatches({ id, ...security }, { isSecured: this.#isSecured(), ...own });
   }
 
   /** Returns the arguments of `kqueuey serve` that give the new node `id` this node's security settings. */

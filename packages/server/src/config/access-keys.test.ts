@@ -104,7 +104,7 @@ describe("access keys", () => {
   });
 
   test("the printed configuration names the keys file but shows no secret", () => {
-    const flags = { auth: "keys", accessKeysFile: "keys.yaml", sqsAccount: "012345678901" };
+    const flags = { auth: "all", accessKeysFile: "keys.yaml", sqsAccount: "012345678901" };
     const readFile = (path: string): string =>
       path === "keys.yaml" ? "AKID: hush" : printConfig(loaded);
     const loaded = loadConfig({ flags, env: {}, readFile });

@@ -351,14 +351,18 @@ describe("invalid configurations", () => {
   });
 
   it.each([
-    ["auth without keys", { auth: "keys" }, "accessKeysFile is required when auth is keys"],
+    ["auth without keys", { auth: "all" }, "accessKeysFile is required when auth is all"],
     ["keys without auth", { accessKeysFile: "keys.yaml" }, "accessKeysFile is set but auth is off"],
     [
       "a missing keys file",
-      { auth: "keys", accessKeysFile: "none.yaml" },
+      { auth: "all", accessKeysFile: "none.yaml" },
       "accessKeysFile none.yaml could not be read",
     ],
-    ["an unknown auth mode", { auth: "basic" }, "must be one of off, keys"],
+    [
+      "an unknown auth mode",
+      { auth: "keys" },
+      "must be all (every API requires an access key) or off",
+    ],
     ["an invalid account", { sqsAccount: "1234" }, "must be twelve digits"],
     ["an invalid region", { sqsRegion: "Mars!" }, "must be 1 to 64 lower-case letters"],
     ["a URL with a path", { sqsUrl: "http://a/b" }, "with no path"],

@@ -352,13 +352,13 @@ function checkAccessKeys(
 ): void {
   const { auth, accessKeysFile } = config;
   if (accessKeysFile === undefined) {
-    if (auth !== "off") problems.push(`accessKeysFile is required when auth is ${auth}`);
+    if (auth === "all") problems.push("accessKeysFile is required when auth is all");
     return;
   }
   // With auth off the access keys would protect nothing, although the operator evidently expects them to.
-  if (auth === "off") {
+  if (auth !== "all") {
     problems.push(
-      "accessKeysFile is set but auth is off; set auth to keys or all, or remove accessKeysFile",
+      "accessKeysFile is set but auth is off; set auth to all, or remove accessKeysFile",
     );
     return;
   }

@@ -23,11 +23,8 @@ export type LogLevel = "silent" | "error" | "warn" | "info" | "debug";
 export type LogFormat = "text" | "json";
 /** `aws` enforces the limits of Amazon SQS. `relaxed` allows as much as the engine supports. */
 export type LimitsProfile = "aws" | "relaxed";
-/**
- * The authentication mode. `off`: no authentication. `keys`: AWS requests must be signed with an access key. `all`: in
- * addition, every other request except health checks must present an access key.
- */
-export type AuthMode = "off" | "keys" | "all";
+/** The authentication mode. `off`: no authentication. `all`: every request except health checks needs an access key. */
+export type AuthMode = "off" | "all";
 
 /** A node's effective configuration, validated and with all defaults filled in. */
 export interface ServerConfig {
@@ -60,8 +57,9 @@ export interface ServerConfig {
   readonly logLevel: LogLevel;
   readonly logFormat: LogFormat;
   readonly limits: LimitsProfile;
-  readonly auth: AuthMode;
-  /** The file with the access keys, required unless `auth` is off. */
+  /** Undefined if the operator has not chosen a mode. That counts as off, but only on a loopback address. */
+  readonly auth: AuthMode | undefined;
+  /** The file with the access keys, required if `auth` is all. */
   readonly accessKeysFile: string | undefined;
   /** The file with the keys that encrypt access key secrets at rest. If undefined, the cluster generates one. */
   readonly sealingKeyFile: string | undefined;
@@ -191,6 +189,14 @@ function optional<T>(
   parse: (value: unknown) => Parsed<T>,
 ): (value: unknown) => Parsed<T | undefined> {
   return (value) => (value === undefined ? { ok: true, value: undefined } : parse(value));
+}
+
+function parseAuth(value: unknown): Parsed<AuthMode> {
+  if (value === "off" || value === "all") return { ok: true, value };
+  return {
+    ok: false,
+    problem: "must be all (every API requires an access key) or off (no API does)",
+  };
 }
 
 const CLUSTER_ID_FORM = "1 to 100 letters, digits, dots, hyphens and underscores";
@@ -363,11 +369,12 @@ const shape = {
     "aws",
     "The limits for SQS requests: those of Amazon SQS (aws), or the highest that the engine supports (relaxed). Use the same value on every node.",
   ),
-  auth: choiceKey<AuthMode>(
-    ["off", "keys", "all"],
-    "off",
-    "The authentication mode. keys: SQS and SNS requests must be signed with an access key; the native API on the same port stays unauthenticated. all: every endpoint requires an access key except /healthz, /readyz, /join and the console's static files. Requests other than SQS and SNS send the key with HTTP Basic, so use TLS.",
-  ),
+  auth: key(optional(parseAuth), {
+    argument: "<off|all>",
+    fallback: undefined,
+    form: "off or all",
+    doc: "The authentication mode. It defaults to off on a loopback client address, and is required on any other unless the node's cluster is secured. all: every endpoint requires an access key except /healthz, /readyz, /join and the console's static files. Requests other than SQS and SNS send the key with HTTP Basic, so use TLS.",
+  }),
   accessKeysFile: key(optional(parseFile), {
     argument: "<path>",
     fallback: undefined,

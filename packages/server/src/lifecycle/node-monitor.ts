@@ -3,7 +3,7 @@
  * messages. It also ticks the components that need periodic work.
  */
 
-import { listOf } from "@kqueuey/contract";
+import { type KQueueyError, listOf } from "@kqueuey/contract";
 import { CLOCK_JUMP_MS_MIN } from "@kqueuey/queue";
 import {
   describeFault,
@@ -62,6 +62,8 @@ export interface NodeMonitorDeps {
   readonly startReserve: StartReserve;
   readonly encryption: NodeTls;
   readonly access: NodeAccess;
+  /** Stops the node, because its configuration has turned out not to suit its cluster. */
+  readonly onMisconfigured: (error: KQueueyError) => void;
   readonly backups: BackupScheduler | undefined;
   readonly logger: Logger;
   readonly electionTimeoutMs: number;
@@ -108,6 +110,8 @@ export class NodeMonitor {
     else this.#checkState();
     encryption.tick();
     access.tick();
+    const refusal = access.refusal();
+    if (refusal !== undefined) this.#deps.onMisconfigured(refusal);
     this.#deps.backups?.tick();
     conditions.tick();
     void startReserve.ensure(nodeClock.monotonicMs());

@@ -115,7 +115,7 @@ export async function joinCluster(config: ServerConfig): Promise<ServerConfig | 
     }),
     authorities: ownAuthorities(config),
     timeoutMs: JOIN_TIMEOUT_MS,
-    checksLevel: config.auth === "off" && config.sealingKeyFile === undefined,
+    checksLevel: config.auth !== "all" && config.sealingKeyFile === undefined,
   });
   write(path, { ...draft, welcome });
   return configFor(config, welcome);

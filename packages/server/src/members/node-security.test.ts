@@ -14,7 +14,7 @@ test.each([
   [{ peerTls: "off" }, {}, "--peer-tls-directory"],
   [{}, { peerTls: "off" }, "--tls-optional"],
   [{ certifiedIds: [3] }, {}, "not for node-4"],
-  [{ auth: "keys" }, {}, "--auth all"],
+  [{ auth: "off" }, {}, "--auth all"],
   [{ sealingKeys: ["0b"] }, {}, "--sealing-key-file"],
   [{ sealingKeys: ["0b", "0a"], certifiedIds: [4] }, {}, undefined],
   [{ auth: "off" }, { isSecured: true }, undefined],
@@ -33,11 +33,11 @@ test("the flags for a new node repeat the leader's paths, with the new node's ce
     clientTlsDirectory: "/etc/tls",
     peerTlsDirectory: "/etc/node-10/node-1",
     tlsOptional: false,
-    auth: "off",
+    auth: undefined,
     accessKeysFile: undefined,
     sealingKeyFile: "/etc/sealing",
   } as const;
   expect(securityFlags(config, 4).join(" ")).toBe(
-    "--client-tls-directory /etc/tls --peer-tls-directory /etc/node-10/node-4 --sealing-key-file /etc/sealing",
+    "--client-tls-directory /etc/tls --peer-tls-directory /etc/node-10/node-4 --auth off --sealing-key-file /etc/sealing",
   );
 });

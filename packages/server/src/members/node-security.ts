@@ -5,7 +5,7 @@
  */
 import { resolve } from "node:path";
 import * as z from "zod";
-import type { ServerConfig } from "../config/spec.ts";
+import type { AuthMode, ServerConfig } from "../config/spec.ts";
 import { certifiedName } from "../transport/peer-sockets.ts";
 
 /** Whether a port uses TLS. `optional` accepts plaintext as well. */
@@ -15,7 +15,7 @@ type TlsUse = "off" | "optional" | "required";
 export interface NodeSecurity {
   readonly clientTls: TlsUse;
   readonly peerTls: TlsUse;
-  readonly auth: ServerConfig["auth"];
+  readonly auth: AuthMode;
   /** The fingerprints of the node's sealing keys. For the leader, only those that a new node needs. */
   readonly sealingKeys: readonly string[];
   /** The node ids that the peer certificate names. Only a joining node with peer TLS reports them. */
@@ -41,12 +41,10 @@ const LIST_LENGTH_MAX = 1_000;
 export const nodeSecuritySchema: z.ZodType<NodeSecurity> = z.object({
   clientTls: tlsUse,
   peerTls: tlsUse,
-  auth: z.enum(["off", "keys", "all"]),
+  auth: z.enum(["off", "all"]),
   sealingKeys: z.array(z.string()).max(LIST_LENGTH_MAX),
   certifiedIds: z.array(z.number()).max(LIST_LENGTH_MAX).optional(),
 });
-
-const AUTH_STRENGTH = { off: 0, keys: 1, all: 2 } as const;
 
 /** Summarises a node's configuration. */
 export function securityOf(config: SecurityConfig, sealingKeys: readonly string[]): NodeSecurity {
@@ -54,7 +52,7 @@ export function securityOf(config: SecurityConfig, sealingKeys: readonly string[
   return {
     clientTls: config.clientTlsDirectory === undefined ? "off" : enabled,
     peerTls: config.peerTlsDirectory === undefined ? "off" : enabled,
-    auth: config.auth,
+    auth: config.auth ?? "off",
     sealingKeys,
   };
 }
@@ -78,10 +76,8 @@ export function securityMismatches(
     const name = certifiedName(joining.id);
     problems.push(`its peer certificate is not for ${name}: issue one with kqueuey certs`);
   }
-  if (!cluster.isSecured && AUTH_STRENGTH[joining.auth] < AUTH_STRENGTH[cluster.auth]) {
-    problems.push(
-      `the cluster requires access keys: set --auth ${cluster.auth} and --access-keys-file`,
-    );
+  if (!cluster.isSecured && cluster.auth === "all" && joining.auth === "off") {
+    problems.push("the cluster requires access keys: set --auth all and --access-keys-file");
   }
   if (cluster.sealingKeys.some((key) => !joining.sealingKeys.includes(key))) {
     problems.push(
@@ -103,7 +99,7 @@ export function securityFlags(config: SecurityConfig, id: number): readonly stri
     ...pathFlag("--client-tls-directory", config.clientTlsDirectory),
     ...pathFlag("--peer-tls-directory", config.peerTlsDirectory),
     ...(config.tlsOptional ? ["--tls-optional"] : []),
-    ...(config.auth === "off" ? [] : ["--auth", config.auth]),
+    ...["--auth", config.auth ?? "off"],
     ...pathFlag("--access-keys-file", config.accessKeysFile),
     ...pathFlag("--sealing-key-file", config.sealingKeyFile),
   ];

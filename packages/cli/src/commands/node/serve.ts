@@ -4,12 +4,15 @@ import {
   beginFoundingCheck,
   CONFIG_FIELDS,
   type ConfigField,
+  hasIdentity,
   isLoopback,
   joinCluster,
+  missingAuthError,
   normalizeConfig,
   printConfig,
   type RunningServer,
   readDeclarations,
+  readJoinedNode,
   type ServerConfig,
 } from "@kqueuey/server";
 import { type Command, Option } from "commander";
@@ -49,8 +52,9 @@ export function addServe(parent: Command, context: CliContext): void {
       exampleText([
         "kqueuey serve --storage-directory /var/lib/kqueuey",
         "kqueuey serve --cluster-id prod --node-id 1 --client-listen 10.0.0.1:9324 --peer-listen 10.0.0.1:9325 \\\n" +
-          "      --peers 1@10.0.0.1:9325,2@10.0.0.2:9325,3@10.0.0.3:9325",
-        "kqueuey serve --join http://10.0.0.1:9324 --token kqj_... --client-listen 10.0.0.4:9324 --peer-listen 10.0.0.4:9325",
+          "      --peers 1@10.0.0.1:9325,2@10.0.0.2:9325,3@10.0.0.3:9325 --auth all --access-keys-file keys.yaml",
+        "kqueuey serve --join http://10.0.0.1:9324 --token kqj_... --client-listen 10.0.0.4:9324 --peer-listen 10.0.0.4:9325 \\\n" +
+          "      --auth all --access-keys-file keys.yaml",
         "kqueuey serve --config /etc/kqueuey.yaml --print-config",
         "kqueuey serve --declare queues.yaml",
       ]),
@@ -70,6 +74,14 @@ function requireLoopbackOnWindows({ clientListen, peerListen }: ServerConfig): v
   throw new UsageError(
     `a node on Windows is for development only, so it cannot listen on ${exposed.host}: use 127.0.0.1, or run the node in WSL or on Linux`,
   );
+}
+
+/** Refuses a new node before it writes anything or uses up its join token. A member checks once it has caught up. */
+function requireAuthOfNewNode(config: ServerConfig): void {
+  const error = missingAuthError(config);
+  const { storageDirectory } = config;
+  if (error === undefined || hasIdentity(storageDirectory)) return;
+  if (readJoinedNode(storageDirectory) === undefined) throw error;
 }
 
 async function serve(
@@ -93,6 +105,7 @@ async function serve(
     return;
   }
   requireLoopbackOnWindows(loaded.config);
+  requireAuthOfNewNode(loaded.config);
   let server: RunningServer | undefined;
   // Treat SIGHUP as "reload" already while the node joins a cluster, which can take half a minute.
   context.becomeService(() => server?.reload());
@@ -133,6 +146,8 @@ async function serve(
     if (context.signal.aborted) {
       logger.info("node.stopping", { reason });
       await server.stop();
+    } else if (reason instanceof Error) {
+      throw reason;
     } else if (reason !== undefined) {
       context.err(`kqueuey: the node stopped after a fatal error: ${reason}\n`);
       throw new CommandExit(EXIT_CODE.fault);

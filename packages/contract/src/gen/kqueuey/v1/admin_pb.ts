@@ -677,7 +677,7 @@ export type ListKeysResponse = Message<"kqueuey.v1.ListKeysResponse"> & {
   nextAfter?: string | undefined;
 
   /**
-   * The node's authentication mode, here and in the other responses about keys: off, keys or all.
+   * The node's authentication mode, here and in the other responses about keys: off or all.
    */
   auth: string;
 };
