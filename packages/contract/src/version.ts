@@ -147,7 +147,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 24,
-    schemas: "6012e1006e52366e",
-    summary: "A retention that is off, lists of queues by retention.",
+    schemas: "d064fff4b116fd6f",
+    summary: "A retention that is off, lists of queues by retention, interruptions.",
   },
 ];

@@ -383,6 +383,7 @@ describe("tombstone", () => {
       postpone: flag,
       batchCap: u32,
       crashed: flag,
+      interrupted: flag,
       stack: text,
     });
     const request = fc.record({

@@ -22,6 +22,7 @@ interface HotReleaseEntry {
   postpone: boolean;
   batchCap: number;
   crashed?: boolean;
+  interrupted?: boolean;
   stack: string;
 }
 
@@ -40,6 +41,7 @@ export function encodeReleaseRequest(writer: WireWriter, request: HotReleaseRequ
     writer.boolFieldUnlessFalse(7, entry.postpone);
     writer.uintFieldUnlessZero(8, entry.batchCap);
     writer.boolFieldUnlessFalse(9, entry.crashed === true);
+    writer.boolFieldUnlessFalse(10, entry.interrupted === true);
     writer.textFieldUnlessEmpty(14, stack);
     writer.end(mark);
   }
@@ -76,6 +78,7 @@ function decodeEntry(reader: WireReader): HotReleaseEntry {
     postpone: false,
     batchCap: 0,
     crashed: false,
+    interrupted: false,
     stack: "",
   };
   while (reader.next()) {
@@ -88,6 +91,7 @@ function decodeEntry(reader: WireReader): HotReleaseEntry {
     else if (reader.field === 7) entry.postpone = reader.bool();
     else if (reader.field === 8) entry.batchCap = reader.uint32();
     else if (reader.field === 9) entry.crashed = reader.bool();
+    else if (reader.field === 10) entry.interrupted = reader.bool();
     else if (reader.field === 14) entry.stack = reader.text();
     else reader.skip();
   }

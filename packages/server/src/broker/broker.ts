@@ -295,6 +295,8 @@ export interface LeaseRelease {
   readonly batchCap?: number | undefined;
   /** The worker's process is exiting while it runs the job. */
   readonly isCrash?: true | undefined;
+  /** A shutdown has cut the job short. The other fields apply only if that counts as a crash. */
+  readonly isInterrupted?: true | undefined;
 }
 
 /** The messages leased to a receive. The API must call exactly one of `written` and `undelivered`. */
@@ -379,6 +381,8 @@ export interface LeaseExtension {
   readonly keepsDeadline?: true | undefined;
   /** Makes a last attempt count even if its lease expires. */
   readonly isClaim?: true | undefined;
+  /** With `keepsDeadline`: makes the expiry of the lease an interruption. */
+  readonly isStopping?: true | undefined;
   /** How long the job's handler has been running. */
   readonly runningMs?: number | undefined;
   /** Shown by `getResult` and `peekMessages`. It is truncated to 256 bytes. */
