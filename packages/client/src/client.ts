@@ -129,6 +129,7 @@ const LIST_QUEUES: RulesOf<ListQueuesOptions> = {
   ...CALL_RULES,
   prefix: isString,
   manageable: oneOf(true, false),
+  retentionMs: integerInRange({ min: 0, max: RELAXED_LIMITS.retentionMs.max }),
   after: isString,
   limit: integerInRange({ min: 0, max: RELAXED_LIMITS.listLimit.max }),
 };

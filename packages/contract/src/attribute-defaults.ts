@@ -42,12 +42,18 @@ export interface JobFields extends OptionalScalars<JobScalar> {
   readonly groupOverrides?: { readonly groups: Readonly<Record<string, LimitFields>> } | undefined;
 }
 
+/** The two protobuf fields that describe a queue's retention. */
+interface RetentionFields {
+  readonly retentionMs?: number | undefined;
+  readonly retentionOff?: boolean | undefined;
+}
+
 /** Job attributes in the form that the client reports. Attributes with the same effect are equal in this form. */
 type EffectiveJobAttributes = Omit<JobFields, "groupOverrides"> & {
   readonly groupOverrides?: Readonly<Record<string, LimitFields>>;
 };
 
-/** The default attributes of a new queue. */
+/** The default attributes of a native queue, which is one that was not created through the SQS API. */
 export const QUEUE_ATTRIBUTE_DEFAULTS: ScalarValues<BasicScalar> = mapScalars(
   BASIC_SCALARS,
   (row) => row.default,
@@ -61,6 +67,27 @@ export const FIFO_DEFAULTS = {
 export const FAIRNESS_DEFAULTS = { inFlightMin: 30, inFlightPercent: 10 } as const;
 /** The defaults of a retry policy. A longer first delay also raises the default of `maxMs`. */
 export const RETRY_DEFAULTS = { maxMs: 3_600_000, factor: 2, jitterPercent: 20 } as const;
+
+/** The retention period of a queue from the SQS API, and of a native queue that a release before 2.0.0 has created. */
+export const SQS_RETENTION_MS = 345_600_000;
+
+/**
+ * Returns the attempts of a native queue that is created without `attempts` and `deadLetter`. A FIFO queue has no
+ * limit, because a dead letter would let its message group continue out of order.
+ */
+export function defaultAttempts(isFifo: boolean): number | undefined {
+  return isFifo ? undefined : 25;
+}
+
+/** Whether one retention period is shorter than another. The value 0 means off, and is longer than any period. */
+export function isShorterRetention(ms: number, thanMs: number): boolean {
+  return ms !== 0 && (thanMs === 0 || ms < thanMs);
+}
+
+/** Returns the attributes of a protobuf message with the `retentionMs` 0 if its flag says that the retention is off. */
+export function withRetentionOff<Fields extends RetentionFields>(fields: Fields): Fields {
+  return fields.retentionOff === true ? { ...fields, retentionMs: 0 } : fields;
+}
 
 /** Fills in the parts of a retry policy that are not set. */
 export function retryWithDefaults(retry: RetryFields): Record<keyof RetryFields, number> {

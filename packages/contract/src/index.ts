@@ -15,13 +15,17 @@ export { adminRouteOf, httpError, KEY_PAGE_MAX, readAdminRoute } from "./admin-r
 export { differingAttributes } from "./attribute-comparison.ts";
 export type { JobFields, LimitFields, RateFields, RetryFields } from "./attribute-defaults.ts";
 export {
+  defaultAttempts,
   effectiveJobAttributes,
   FAIRNESS_DEFAULTS,
   FIFO_DEFAULTS,
+  isShorterRetention,
   QUEUE_ATTRIBUTE_DEFAULTS,
   RETRY_DEFAULTS,
   rateWithDefaults,
   retryWithDefaults,
+  SQS_RETENTION_MS,
+  withRetentionOff,
 } from "./attribute-defaults.ts";
 export type {
   Attribute,

@@ -47,8 +47,10 @@ interface ScalarColumns extends CommonColumns {
 interface NumberColumns extends ScalarColumns {
   /** A duration is in ms and a size in bytes. */
   readonly type: "duration" | "size" | "count";
-  /** The range of the native API. An attribute within `jobs` also accepts 0. */
+  /** The range of the native API. */
   readonly range: Range;
+  /** Set if the attribute also accepts 0, which turns it off. Every attribute within `jobs` does. */
+  readonly off?: 0;
 }
 
 interface FlagColumns extends ScalarColumns {
@@ -113,6 +115,7 @@ export const QUEUE_ATTRIBUTES: { readonly [Name in AttributeName]: AttributeRow<
   retentionMs: {
     type: "duration",
     range: RELAXED_LIMITS.retentionMs,
+    off: 0,
     default: 345_600_000,
     sqs: "MessageRetentionPeriod",
     yaml: "retention",

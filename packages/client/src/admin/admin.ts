@@ -113,11 +113,16 @@ export class Admin {
   }
 
   async listQueues(options: ListQueuesOptions): Promise<QueuePage> {
-    const { prefix = "", after = "", limit = 0, manageable = false } = options;
+    const { prefix = "", after = "", limit = 0, manageable = false, retentionMs } = options;
+    const requirement =
+      retentionMs === undefined
+        ? undefined
+        : requires("retentionOff", "listing queues by retention");
     const { queues, nextAfter } = await this.exchange(
       "listQueues",
-      { prefix, after, limit, manageable },
+      { prefix, after, limit, manageable, retentionMs },
       options,
+      { requirement },
     );
     return { queues, nextAfter };
   }
@@ -255,6 +260,7 @@ export class Admin {
 function requirementOf(
   attributes: RpcRequestInit<"createQueue">["attributes"],
 ): Requirement | undefined {
+  if (attributes?.retentionMs === 0) return requires("retentionOff", "turning the retention off");
   if (attributes?.jobs === undefined) return undefined;
   const { attempts = 0, historyMs = 0 } = attributes.jobs;
   if (attempts > 0) return requires("attempts", "the attribute attempts");

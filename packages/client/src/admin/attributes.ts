@@ -15,6 +15,7 @@ import {
   parseQueueName,
   QueueAttributesSchema,
   RELAXED_LIMITS,
+  withRetentionOff,
 } from "@kqueuey/contract";
 import type {
   Fairness,
@@ -38,7 +39,10 @@ import { checkJobAttributes, JOB_RULES, jobAttributesMessage } from "./job-attri
 const CODE = { code: "INVALID_ATTRIBUTE" } as const;
 
 const NUMBERS: Rules = Object.fromEntries(
-  [...BASIC_SCALARS, PARTITIONS_ATTRIBUTE].map(({ name, range }) => [name, integerInRange(range)]),
+  [...BASIC_SCALARS, PARTITIONS_ATTRIBUTE].map(({ name, range, off }) => {
+    const isInRange = integerInRange(range);
+    return [name, (value: unknown) => (value === off ? undefined : isInRange(value))];
+  }),
 );
 const FIFO: Rules = {
   deduplicationScope: oneOf("queue", "messageGroup"),
@@ -92,7 +96,11 @@ export function checkAttributes(queue: string, given: object): object {
     throw invalidValue("attributes", given, expected, CODE.code);
   }
   warnUnknownOptions("attributes", given, { ...NUMBERS, ...OBJECTS, ...JOB_RULES });
-  const attributes = normalise(withAttemptsInPolicy(given), NUMBERS);
+  const retention = given["retentionMs"] === null && { retentionMs: 0 };
+  const attributes: Readonly<Record<string, unknown>> = normalise(
+    { ...withAttemptsInPolicy(given), ...retention },
+    NUMBERS,
+  );
   checkValues(attributes, NUMBERS, CODE);
   const objects = checkJobAttributes(given);
   for (const [name, example] of Object.entries(OBJECTS)) {
@@ -129,9 +137,10 @@ function checkObject(name: string, given: Readonly<Record<string, unknown>>): ob
 
 /** Converts new or changed attributes to their protobuf message. */
 export function attributesMessage(attributes: WantedQueueAttributes): AttributesMessage {
-  const { deadLetter, fifo, fairness, partitions, ...numbers } = attributes;
+  const { deadLetter, fifo, fairness, partitions, retentionMs, ...numbers } = attributes;
   return create(QueueAttributesSchema, {
     ...numbers,
+    retentionMs: retentionMs === null ? 0 : retentionMs,
     deadLetter: deadLetter ?? undefined,
     fifo,
     fairness,
@@ -140,20 +149,28 @@ export function attributesMessage(attributes: WantedQueueAttributes): Attributes
   });
 }
 
-/** Converts the attributes of a new queue, adding the default FIFO settings if its name ends with `.fifo`. */
+/**
+ * Converts the attributes of a new queue, adding the default FIFO settings if its name ends with `.fifo`. The request
+ * has no field for `deadLetter: null`, so it turns off the default attempts instead.
+ */
 export function newAttributesMessage(
   queue: string,
   attributes: NewQueueAttributes,
 ): AttributesMessage {
   const isBareFifo = isFifoQueueName(queue) && attributes.fifo === undefined;
-  return attributesMessage(isBareFifo ? { ...attributes, fifo: FIFO_DEFAULTS } : attributes);
+  return attributesMessage({
+    ...attributes,
+    ...(isBareFifo && { fifo: FIFO_DEFAULTS }),
+    ...(attributes.deadLetter === null && { attempts: attributes.attempts ?? 0 }),
+  });
 }
 
 /** Converts a protobuf message to the public attributes, filling in defaults. */
 export function attributesOf(message: AttributesMessage | undefined): QueueAttributes {
   const deadLetter = message?.deadLetter;
+  const scalars = message && withRetentionOff(message);
   return {
-    ...mapScalars(BASIC_SCALARS, (row) => message?.[row.name] ?? row.default),
+    ...mapScalars(BASIC_SCALARS, (row) => scalars?.[row.name] ?? row.default),
     deadLetter:
       deadLetter === undefined
         ? undefined

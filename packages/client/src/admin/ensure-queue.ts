@@ -9,7 +9,6 @@ import {
   PARTITIONS_ATTRIBUTE,
 } from "@kqueuey/contract";
 import type {
-  NewQueueAttributes,
   QueueAttributeChanges,
   QueueAttributes,
   WantedQueueAttributes,
@@ -44,10 +43,9 @@ export async function ensureQueue(
       admin.describeAttributes(name, step()),
     );
     if (found === undefined) {
-      const attributes = withoutNull(wanted);
       // A concurrent creator may use different attributes. The next iteration detects that.
       const response = await ignoringError("QUEUE_EXISTS", () =>
-        admin.createQueue(name, { attributes, tags, ...step() }),
+        admin.createQueue(name, { attributes: wanted, tags, ...step() }),
       );
       created ||= response?.created === true;
       continue;
@@ -90,10 +88,6 @@ function keepingOverrides(
   const { groupOverrides } = wanted;
   if (groupOverrides === undefined || groupOverrides === null) return wanted;
   return { ...wanted, groupOverrides: { ...has.groupOverrides, ...groupOverrides } };
-}
-
-function withoutNull(wanted: WantedQueueAttributes): NewQueueAttributes {
-  return Object.fromEntries(Object.entries(wanted).filter(([, value]) => value !== null));
 }
 
 /** Returns the wanted attributes that differ from the current ones. Throws if an immutable attribute differs. */

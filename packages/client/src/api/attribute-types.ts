@@ -6,13 +6,16 @@ export interface QueueAttributes extends JobAttributes {
   readonly visibilityTimeoutMs: number;
   /** How long a new message waits before it can be received, from 0 to 900,000 ms. Default: 0. */
   readonly delayMs: number;
-  /** How long a message is kept, from 60,000 to 4,294,967,295 ms (49.7 days). Default: 345,600,000 (4 days). */
+  /**
+   * The period after which a message is deleted even if it was never processed, from 60,000 to 4,294,967,295 ms (49.7
+   * days). Default: 0, which turns the retention off, so that a message stays until it is acknowledged or removed.
+   */
   readonly retentionMs: number;
   /** The maximum message size, from 1,024 to 1,048,576 bytes. Default: 1,048,576. */
   readonly maximumMessageBytes: number;
   /** How long a receive without its own `waitMs` waits for a message, from 0 to 20,000 ms. Default: 0. */
   readonly receiveWaitMs: number;
-  /** Where a message goes when it has used all its attempts. Default: no dead-letter queue. */
+  /** Where a message goes when it has used all its attempts. Default: the managed queue of `attempts`. */
   readonly deadLetter: DeadLetterPolicy | undefined;
   /**
    * The settings of a FIFO queue, whose name ends with `.fifo`. It is `undefined` for a standard queue. The type of a
@@ -69,28 +72,30 @@ export type WithDeadLetterQueue<Attributes> =
       readonly deadLetter: { readonly queue: string };
     });
 
-/** The attributes of a new queue. Omitted attributes take their defaults. */
-export type NewQueueAttributes = { readonly [K in keyof QueueAttributes]?: QueueAttributes[K] };
+/** The attributes of a new queue. Omitted attributes take their defaults, and `null` turns an attribute off. */
+export type NewQueueAttributes = WantedQueueAttributes;
 
 /**
- * The attributes to change. Omitted attributes keep their values. `null` removes the dead-letter policy or a job
- * control attribute.
+ * The attributes to change. Omitted attributes keep their values. `null` turns off the retention, the dead-letter
+ * policy or a job control attribute.
  */
 export type QueueAttributeChanges = {
   readonly [K in Exclude<
     keyof QueueAttributes,
-    "deadLetter" | keyof JobAttributes
+    "deadLetter" | "retentionMs" | keyof JobAttributes
   >]?: QueueAttributes[K];
-} & JobAttributeChanges & { readonly deadLetter?: DeadLetterPolicy | null };
+} & JobAttributeChanges & {
+    readonly deadLetter?: DeadLetterPolicy | null;
+    readonly retentionMs?: number | null;
+  };
 
 /**
  * The desired attributes of a queue. An omitted attribute keeps its value, or takes its default in a new queue.
- * `deadLetter: null` means no dead-letter queue, and `null` turns a job control attribute off.
+ * `deadLetter: null` means no dead-letter queue, and `null` turns the retention or a job control attribute off.
  */
-export type WantedQueueAttributes = Omit<NewQueueAttributes, "deadLetter" | keyof JobAttributes> &
-  JobAttributeChanges & {
-    readonly deadLetter?: DeadLetterPolicy | null | undefined;
-  };
+export type WantedQueueAttributes = Omit<QueueAttributeChanges, "deadLetter"> & {
+  readonly deadLetter?: DeadLetterPolicy | null | undefined;
+};
 
 /** The job control attributes of a queue. A description has only the attributes that are in effect. */
 export interface JobAttributes {
@@ -124,7 +129,7 @@ export interface JobAttributes {
   readonly historyMs?: number | undefined;
   /**
    * The number of deliveries after which a message is dead-lettered, from 1 to 1,000. If the queue has no `deadLetter`
-   * queue, the cluster creates and manages one, which keeps each dead letter for 14 days.
+   * queue, the cluster creates and manages one. The value 0 means no limit. Default: 25, and no limit in a FIFO queue.
    */
   readonly attempts?: number | undefined;
 }

@@ -92,6 +92,8 @@ export interface QueuePartition {
 export interface ListQueuesOptions extends CallOptions {
   /** Lists only the queues that the access key manages. Nodes before 1.1.0 list all that it can see. */
   readonly manageable?: boolean | undefined;
+  /** Lists only the queues that have this retention period. The value 0 selects those whose retention is off. */
+  readonly retentionMs?: number | undefined;
   /** Lists only the names that start with this prefix. */
   readonly prefix?: string;
   /** Lists only the names after this one. Pass `nextAfter` of the previous page. */

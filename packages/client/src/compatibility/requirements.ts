@@ -30,6 +30,7 @@ const FIRST_PROTOCOL_VERSIONS = {
   slotResults: 19,
   uniqueSlots: 19,
   listClusterWorkers: 20,
+  retentionOff: 24,
 } as const;
 
 /** The first protocol version whose nodes show that they are alive while a large request arrives. */

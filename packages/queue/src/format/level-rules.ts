@@ -151,6 +151,10 @@ const RULES = {
   /** A capped queue takes follow-up messages with new slots while most of its messages are in its outbox. */
   feedsCappedQueues: { from: 8 },
 
+  // Retention
+  /** The longest retention period never ends, and a managed queue keeps messages at least as long as its owner. */
+  retentionCanBeOff: { from: 10 },
+
   // Inspection
   /** The excerpt in a history record has the message's deduplication key, its attributes and the id of its publish. */
   excerptsHaveMetadata: { from: 7 },

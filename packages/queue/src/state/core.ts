@@ -8,7 +8,8 @@ import type { QueueId } from "../format/ids.ts";
 import type { LevelRules } from "../format/level-rules.ts";
 import { rulesOf } from "../format/level-rules.ts";
 import { DELETED_QUEUES_MAX } from "../format/limits.ts";
-import { Catalogue } from "./catalogue/catalogue.ts";
+import { type QueueAttributes, RETENTION_OFF_MS } from "../format/queues/attributes.ts";
+import { Catalogue, type CatalogueRecord } from "./catalogue/catalogue.ts";
 import { ChainHash } from "./chain-hash.ts";
 import { RequestLedger } from "./dedup/request-ledger.ts";
 import { EntryBudget } from "./entry-budget.ts";
@@ -181,6 +182,16 @@ export class Core {
     this.group = group;
     this.usesRanges = usesRanges;
     this.pool = new PagePool(sparsePositions);
+  }
+
+  /** Returns the attributes of a catalogue record's queue, or those with which it is to be created. Group 0 only. */
+  attributesOf({ remote, queueId, creation }: CatalogueRecord): QueueAttributes | undefined {
+    return (remote?.definition ?? this.queues.get(queueId) ?? creation)?.attributes;
+  }
+
+  /** Whether a queue deletes the messages that outlive its retention period. */
+  hasRetention(queue: QueueState): boolean {
+    return queue.attributes.retentionMs !== RETENTION_OFF_MS || !this.rules.retentionCanBeOff;
   }
 
   /** A lower bound of the second in which the next message outlives its retention period. */

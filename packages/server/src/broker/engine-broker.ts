@@ -89,7 +89,7 @@ function withCurrentMetadata(engine: NodeEngine, broker: Broker): Broker {
     describeQueue: (...args) => catchUp().then(() => broker.describeQueue(...args)),
     explainMessage: (...args) => catchUp().then(() => broker.explainMessage(...args)),
     listQueues: async (context, options) => {
-      if (options.mayHaveSchedules) await catchUp();
+      if (options.mayHaveSchedules || options.retentionMs !== undefined) await catchUp();
       return broker.listQueues(context, options);
     },
     lockExport: (...args) => catchUp().then(() => broker.lockExport(...args)),

@@ -78,7 +78,7 @@ async function createQueue(
   const [first] = await broker.listQueues(context, { prefix: name, after: "", limit: 1 });
   if (first === name) return false;
   const attributes = isFifoQueueName(name) ? { fifo: FIFO_DEFAULTS, ...declared } : declared;
-  const options = { attributes, extra: {}, tags: {} };
+  const options = { attributes, extra: {}, tags: {}, isNative: true };
   return wasCreated(broker.createQueue(context, name, options), "QUEUE_EXISTS");
 }
 

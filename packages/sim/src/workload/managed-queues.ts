@@ -68,7 +68,7 @@ export function createManagedQueue(
   const catalogued = { name, generation: (context.managedGenerations.get(name) ?? 0) + 1 };
   context.managedGenerations.set(name, catalogued.generation);
   const label = labelOf(catalogued);
-  const attributes = { ...DEFAULT_ATTRIBUTES, ...managedQueueAttributes(fifo !== undefined) };
+  const attributes = { ...DEFAULT_ATTRIBUTES, ...managedQueueAttributes(fifo !== undefined, 0) };
   const kind = fifo && { fifo: { ...fifo, deduplicationScope: "messageGroup" as const } };
   const queue = { name, label, attributes, candidates: context.drawCandidates() };
   createQueue(context, client, queue, (created) =>

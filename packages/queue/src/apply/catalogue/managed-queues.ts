@@ -8,14 +8,18 @@
 import type { GroupId } from "@kqueuey/base";
 import type { RejectionReason } from "../../format/commands/outcome.ts";
 import { type QueueId, queueId } from "../../format/ids.ts";
-import { DEFAULT_ATTRIBUTES, type QueueAttributes } from "../../format/queues/attributes.ts";
+import {
+  DEFAULT_ATTRIBUTES,
+  type QueueAttributes,
+  RETENTION_OFF_MS,
+} from "../../format/queues/attributes.ts";
 import type { CatalogueRecord, Creation } from "../../state/catalogue/catalogue.ts";
 import type { Core } from "../../state/core.ts";
 
 /** In the dead-letter policy of a `reserveQueue`, this id stands for the managed queue. It is never assigned. */
 export const MANAGED_QUEUE_ID: QueueId = queueId(2 ** 48 - 2);
 
-/** The longest retention period that the SQS API allows. */
+/** The shortest default retention period of a managed queue. It is the longest one that Amazon SQS allows. */
 const RETENTION_MS = 14 * 86_400_000;
 /** The name of a cluster setting may have the same suffix, but starts with a slash. */
 const MANAGED_NAME = /^([\w-]+)\.dead(\.fifo)?$/;
@@ -33,9 +37,10 @@ export function managedRetentionMs(ownerRetentionMs: number): number {
 /** Returns the attributes in which a new managed queue differs from the defaults. */
 export function managedQueueAttributes(
   isFifo: boolean,
+  ownerRetentionMs: number,
 ): Pick<QueueAttributes, "retentionMs" | "fifo"> {
   const fifo = { deduplicationScope: "messageGroup", contentBasedDeduplication: false } as const;
-  return { retentionMs: RETENTION_MS, fifo: isFifo ? fifo : undefined };
+  return { retentionMs: managedRetentionMs(ownerRetentionMs), fifo: isFifo ? fifo : undefined };
 }
 
 /** Returns why a name that is not in use cannot be reserved, or undefined if it can. */
@@ -45,7 +50,7 @@ export function whyNotReservable(
   creation: Creation,
 ): RejectionReason | undefined {
   if (isManagedQueue(name)) {
-    const owner = core.catalogue.byName(name.replace(MANAGED_NAME, "$1$2"));
+    const owner = core.catalogue.byName(ownerNameOf(name));
     if (owner === undefined || owner.state === "deleting") return "queue-not-found";
   }
   if (creation.attributes.deadLetter?.queueId !== MANAGED_QUEUE_ID) return undefined;
@@ -55,12 +60,13 @@ export function whyNotReservable(
 
 /** Reserves a name. A managed queue gets the lower id, so that the leader creates it before its owner. */
 export function reserveWithManagedQueue(
-  { catalogue }: Core,
+  { catalogue, rules }: Core,
   { name, group, creation }: { name: string; group: GroupId; creation: Creation },
 ): CatalogueRecord {
-  const { deadLetter, fifo } = creation.attributes;
+  const { deadLetter, fifo, retentionMs } = creation.attributes;
   if (deadLetter?.queueId !== MANAGED_QUEUE_ID) return catalogue.reserve({ name, group, creation });
-  const ofManaged = { ...DEFAULT_ATTRIBUTES, ...managedQueueAttributes(fifo !== undefined) };
+  const own = managedQueueAttributes(fifo !== undefined, rules.retentionCanBeOff ? retentionMs : 0);
+  const ofManaged = { ...DEFAULT_ATTRIBUTES, ...own };
   const managed = catalogue.reserve({
     name: managedNameOf(name),
     group,
@@ -71,6 +77,31 @@ export function reserveWithManagedQueue(
     deadLetter: { ...deadLetter, queueId: managed.queueId, group },
   };
   return catalogue.reserve({ name, group, creation: { ...creation, attributes } });
+}
+
+/**
+ * Turns off the retention of each managed queue that has 14 days although its owner has no retention. Below the level
+ * at which the retention can be off, a reservation gives every managed queue that period.
+ */
+export function keepDeadLetters(core: Core): void {
+  const { catalogue } = core;
+  for (const record of catalogue.activeFrom("")) {
+    if (!isManagedQueue(record.name)) continue;
+    const owner = catalogue.byName(ownerNameOf(record.name));
+    if (owner === undefined || core.attributesOf(owner)?.retentionMs !== RETENTION_OFF_MS) continue;
+    if (core.attributesOf(record)?.retentionMs !== RETENTION_MS) continue;
+    const { remote } = record;
+    const queue = core.queues.get(record.queueId);
+    if (remote !== undefined) {
+      const attributes = { ...remote.definition.attributes, retentionMs: RETENTION_OFF_MS };
+      const definition = { ...remote.definition, attributes };
+      catalogue.setRemote(record, { ...remote, definition, version: remote.version + 1 });
+    } else if (queue !== undefined) {
+      core.touch(queue);
+      queue.attributes = { ...queue.attributes, retentionMs: RETENTION_OFF_MS };
+    }
+    core.queueChanges += 1;
+  }
 }
 
 /** Starts the deletion of the managed queue of a queue that is being deleted, if it has one. */
@@ -89,6 +120,11 @@ export function deleteManagedQueue(core: Core, owner: CatalogueRecord): void {
   }
 }
 
-function managedNameOf(owner: string): string {
+function ownerNameOf(managed: string): string {
+  return managed.replace(MANAGED_NAME, "$1$2");
+}
+
+/** Returns the name of the managed dead-letter queue of `owner`. */
+export function managedNameOf(owner: string): string {
   return owner.replace(/(?:\.fifo)?$/, ".dead$&");
 }

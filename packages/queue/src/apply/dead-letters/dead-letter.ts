@@ -177,8 +177,12 @@ export function moveToDeadLetterQueue(
     putOutbox(core, { page, position }, policy.queueId, "dead-letter");
     return;
   }
+  const origin = originFor(page, position);
   const arrival: Arrival = {
-    origin: originFor(page, position),
+    // Without a retention period in its source, a message can be older than that of its target.
+    origin: core.hasRetention(queue)
+      ? origin
+      : { ...origin, enqueuedSecond: Math.floor(core.now / 1_000) },
     firstReceived: page.firstReceived(position),
     failure: page.failure(position),
   };

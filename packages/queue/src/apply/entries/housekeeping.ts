@@ -117,6 +117,9 @@ function enforceRetention(core: Core, steps: number): number {
       if (left < 0) return second;
       const queue = core.queues.get(id);
       if (queue === undefined || queue.topic !== undefined) return Number.POSITIVE_INFINITY;
+      // The timer stays, because it makes the leader of a group with messages keep the cluster time up to date.
+      if (!core.hasRetention(queue))
+        return queue.stored > 0 ? second + queue.retentionSeconds : Number.POSITIVE_INFINITY;
       left = enforceQueueRetention(core, queue, {
         before: core.retentionClock.add(second, -queue.retentionSeconds),
         steps: left,

@@ -77,6 +77,7 @@ export function outlivesRetention(
   position: number,
   time: number,
 ): boolean {
+  if (!core.hasRetention(page.queue)) return false;
   return (
     time >=
     core.retentionClock.add(page.enqueuedSecond(position), page.queue.retentionSeconds) * 1_000

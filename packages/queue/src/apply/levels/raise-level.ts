@@ -4,6 +4,7 @@ import type { RuleName } from "../../format/level-rules.ts";
 import { firstLevelWith, rulesOf } from "../../format/level-rules.ts";
 import { LEVEL_MIN } from "../../format/limits.ts";
 import type { Core } from "../../state/core.ts";
+import { keepDeadLetters } from "../catalogue/managed-queues.ts";
 import { convertParking } from "../limits/parking.ts";
 
 /** Raises the feature level. The level never decreases. */
@@ -13,6 +14,7 @@ export function raiseLevel(core: Core, level: number): void {
   core.rules = rulesOf(level);
   if (core.rules.replicatesParking && !before.replicatesParking) convertParking(core);
   if (core.rules.tracksKeyedSends && !before.tracksKeyedSends) assumeKeyedSends(core);
+  if (core.rules.retentionCanBeOff && !before.retentionCanBeOff) keepDeadLetters(core);
 }
 
 /**

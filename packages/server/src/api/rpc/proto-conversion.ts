@@ -42,7 +42,9 @@ import {
   KQueueyError,
   mapScalars,
   packedOf,
+  withRetentionOff,
 } from "@kqueuey/contract";
+import { RETENTION_OFF_MS } from "@kqueuey/queue";
 import type {
   ClusterStatus,
   MoveTask,
@@ -240,9 +242,9 @@ export function toAttribute(
 /** Converts the attributes of a CreateQueue or SetQueueAttributes request. The request id covers their order. */
 function fromAttributes(attributes: AttributesMessage | undefined): QueueAttributeChanges {
   if (attributes === undefined) return {};
-  const { deadLetter, fifo, fairness, partitions, jobs } = attributes;
+  const { deadLetter, fifo, fairness, partitions, jobs, ...scalars } = withRetentionOff(attributes);
   return {
-    ...mapScalars(BASIC_SCALARS, ({ name }) => attributes[name]),
+    ...mapScalars(BASIC_SCALARS, ({ name }) => scalars[name]),
     ...(deadLetter === undefined
       ? {}
       : {
@@ -310,6 +312,7 @@ function toAttributes(attributes: QueueAttributes): MessageInitShape<typeof Queu
     ...attributes,
     // The SQS API can set durations that do not fit into these 32-bit fields.
     ...mapScalars(BASIC_SCALARS, ({ name }) => Math.min(attributes[name], UINT32_MAX)),
+    retentionOff: attributes.retentionMs === RETENTION_OFF_MS,
   };
 }
 

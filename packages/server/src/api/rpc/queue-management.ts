@@ -36,9 +36,10 @@ export async function listQueues(
     readonly after: string;
     readonly limit: number;
     readonly manageable?: boolean;
+    readonly retentionMs?: number | undefined;
   },
 ): Promise<QueuePage> {
-  const { prefix, after, manageable } = request;
+  const { prefix, after, manageable, retentionMs } = request;
   const limit = request.limit === 0 ? LIMITS.listLimit.max : request.limit;
   checkRange("limit", limit, LIMITS.listLimit);
   // A prefix may end in the middle of ".dead" or ".fifo".
@@ -49,6 +50,7 @@ export async function listQueues(
     after,
     limit: limit + 1,
     ...(manageable && { manageable }),
+    ...(retentionMs !== undefined && { retentionMs }),
   });
   const queues = names.slice(0, limit);
   return { queues, nextAfter: names.length > limit ? queues.at(-1) : undefined };
@@ -70,7 +72,7 @@ export function createQueue(
   checkAttributes(request.queue, attributes);
   checkTags(tags);
   return broker
-    .createQueue(context, request.queue, { attributes, extra: {}, tags })
+    .createQueue(context, request.queue, { attributes, extra: {}, tags, isNative: true })
     .catch(adviseOnScope(request.queue));
 }
 
@@ -167,10 +169,11 @@ function describeTypeMismatch(queue: string, target: string, advice = ""): strin
 }
 
 function checkAttributes(queue: string, attributes: QueueAttributeChanges): void {
-  for (const { name: key, range } of [...BASIC_SCALARS, PARTITIONS_ATTRIBUTE]) {
+  for (const { name: key, range, off } of [...BASIC_SCALARS, PARTITIONS_ATTRIBUTE]) {
     const name = protoNameOf(key);
     const value = attributes[key];
-    const problem = value === undefined ? undefined : describeOutOfRange(name, value, range);
+    if (value === undefined || value === off) continue;
+    const problem = describeOutOfRange(name, value, range);
     if (problem !== undefined) {
       throw new KQueueyError("INVALID_ATTRIBUTE", problem, { details: { attribute: name } });
     }

@@ -1,7 +1,7 @@
 /** Resolves the dead-letter queue that a create or an update names to its id, and checks that it accepts the source. */
 import { BASIC_SCALARS, KQueueyError, mapScalars, ownerOfManagedQueue } from "@kqueuey/contract";
 import type { QueueAttributeChanges as EngineChanges, QueueId } from "@kqueuey/queue";
-import { MANAGED_QUEUE_ID, queueId as queueIdOf } from "@kqueuey/queue";
+import { MANAGED_QUEUE_ID, queueId as queueIdOf, RETENTION_OFF_MS } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import type { QueueAttributeChanges } from "../broker.ts";
 import type { CallSignal } from "../call-signal.ts";
@@ -25,6 +25,7 @@ export async function toEngineChanges(
 ): Promise<EngineChanges> {
   const result: EngineChanges = {
     ...mapScalars(BASIC_SCALARS, ({ name }) => changes[name]),
+    ...(changes.retentionMs === 0 && { retentionMs: RETENTION_OFF_MS }),
     fifo: changes.fifo,
     fairness: changes.fairness,
   };

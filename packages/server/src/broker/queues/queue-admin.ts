@@ -181,7 +181,7 @@ export class QueueAdmin {
     const { directory } = this.#calls;
     const name = managedQueueNameOf(owner);
     if ((await directory.entryAtLeader(name, signal))?.state !== "active") {
-      const attributes = managedQueueAttributes(isFifoQueueName(owner));
+      const attributes = managedQueueAttributes(isFifoQueueName(owner), 0);
       await this.create({ principal, signal }, name, { attributes, extra: {}, tags: {} });
     }
     return withTarget(changes, await directory.findAtLeader(name, signal));

@@ -1,5 +1,6 @@
 /** The part of `Broker` that creates, lists, changes and deletes queues. */
-import { SETTING_PREFIX } from "@kqueuey/queue";
+import { KQueueyError } from "@kqueuey/contract";
+import { RETENTION_OFF_MS, SETTING_PREFIX } from "@kqueuey/queue";
 import type { NodeEngine } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import type { Host } from "../../host/host-port.ts";
@@ -45,10 +46,17 @@ export class QueueOperations {
 
   async listQueues(
     context: CallContext,
-    { mayHaveSchedules, ...options }: Parameters<Broker["listQueues"]>[1],
+    { mayHaveSchedules, retentionMs, ...options }: Parameters<Broker["listQueues"]>[1],
   ): Promise<readonly string[]> {
     // Settings are stored as hidden queues, which must not be listed.
     if (options.prefix.startsWith(SETTING_PREFIX)) return [];
+    if (retentionMs !== undefined) {
+      const machine = this.#deps.engine.replica(METADATA_GROUP)?.machine;
+      if (machine === undefined)
+        throw new KQueueyError("UNAVAILABLE", "this node has not loaded the queues yet: try again");
+      const storedMs = retentionMs === 0 ? RETENTION_OFF_MS : retentionMs;
+      return machine.namesWithRetention(storedMs, options).slice(0, options.limit);
+    }
     const scheduled = mayHaveSchedules
       ? this.#deps.engine.replica(METADATA_GROUP)?.machine.jobs.registry.queueNames()
       : undefined;
