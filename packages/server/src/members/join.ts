@@ -5,6 +5,7 @@
  */
 import { randomBytes } from "node:crypto";
 import { join } from "node:path";
+import { lastReleaseOf } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import { LEVEL_MAX, LEVEL_MIN } from "@kqueuey/queue";
 import * as z from "zod";
@@ -225,7 +226,7 @@ async function whyTooOld(url: URL, request: RequestOptions): Promise<string | un
   const { text } = await requestJson(new URL("/members", url), { ...request, body: null });
   const level = z.object({ level: z.number() }).safeParse(parse(text)).data?.level;
   if (level === undefined || level >= LEVEL_MIN) return undefined;
-  return `it is at feature level ${level}, and this release needs level ${LEVEL_MIN}: first stop all its nodes and start them on this release, or do a rolling upgrade to 1.1.0 and run kqueuey cluster upgrade. The node has not joined, and the token is still valid`;
+  return `it is at feature level ${level}, and this release needs level ${LEVEL_MIN}: first stop all its nodes and start them on this release, or do a rolling upgrade to ${lastReleaseOf(LEVEL_MIN)} and run kqueuey cluster upgrade. The node has not joined, and the token is still valid`;
 }
 
 const errorSchema: z.ZodType<{
