@@ -39,6 +39,12 @@ test("each node gets a certificate for its name and hosts, signed by one CA", as
   expect(statSync(join(folder, "node-1", "tls.key")).mode & 0o777).toBe(0o600);
 });
 
+test("a folder that the command creates is hidden from Git, and an existing one is not", async () => {
+  for (const out of [join(folder, "new"), folder]) await setUp().run("certs", "--out", out, "1");
+  expect(readFileSync(join(folder, "new", ".gitignore"), "utf8")).toMatch(/^\*$/m);
+  expect(existsSync(join(folder, ".gitignore"))).toBe(false);
+});
+
 test("a second run renews the certificates with the same CA", async () => {
   await setUp().run("certs", "--out", folder, "1");
   const before = readFileSync(join(folder, "ca.crt"), "utf8");

@@ -9,6 +9,7 @@ import { CERTIFICATE_DAYS, certificateNames } from "../certificates/node-names.t
 import { INSTALL_SCRIPT } from "./install-script.ts";
 import { clientUrlOf } from "./node-addresses.ts";
 import { type ClusterOptions, renderNodeConfig } from "./node-config.ts";
+import { PRIVATE_KEYS_GITIGNORE } from "./output-directory.ts";
 import { prometheusFiles } from "./prometheus-job.ts";
 import { UNIT_FILE } from "./unit-file.ts";
 
@@ -34,7 +35,7 @@ export async function generateClusterFiles(cluster: ClusterOptions): Promise<Clu
 ${metricsKey.id}: { secret: "${metricsKey.secret}", allow: [metrics] }`;
   const sealingKey = randomBytes(32).toString("base64");
   const files = new Map([
-    [".gitignore", "# This folder contains private keys.\n*"],
+    [".gitignore", PRIVATE_KEYS_GITIGNORE],
     ["ca.crt", authority.certificate],
     ["ca.key", authority.key],
     ["admin.key", `${accessKey.id}:${accessKey.secret}`],

@@ -3,6 +3,9 @@ import { existsSync, mkdirSync, readdirSync, rmSync, writeFileSync } from "node:
 import { dirname, join } from "node:path";
 import { UsageError } from "../args/usage-error.ts";
 
+/** The content of the `.gitignore` that keeps a folder with private keys out of a repository. */
+export const PRIVATE_KEYS_GITIGNORE = "# This folder contains private keys.\n*";
+
 /** Throws a UsageError unless the directory is missing or empty. */
 export function requireEmptyDirectory(directory: string): void {
   if (!existsSync(directory) || readdirSync(directory).length === 0) return;

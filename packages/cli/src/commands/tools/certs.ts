@@ -15,6 +15,7 @@ import {
 import { exampleText, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { INSTALL_SCRIPT, isInstallScript } from "../../init/install-script.ts";
+import { PRIVATE_KEYS_GITIGNORE } from "../../init/output-directory.ts";
 
 interface Options {
   readonly out: string;
@@ -70,7 +71,9 @@ async function issue(
   const { compareWithMembers, updateClientTrust } = await import("../../certificates/renewal.ts");
   const nowMs = Date.now();
   const { out, days } = options;
-  mkdirSync(out, { recursive: true, mode: 0o700 });
+  // A folder that already exists may hold other files, which must not be hidden from Git.
+  if (mkdirSync(out, { recursive: true, mode: 0o700 }) !== undefined)
+    write(join(out, ".gitignore"), PRIVATE_KEYS_GITIGNORE);
   const existing = readAuthority(out);
   const authority = existing ?? (await makeAuthority("KQueuey", nowMs));
   requireUsableAuthority(out, authority, nowMs);
