@@ -65,7 +65,8 @@ export class FullNodeAudit {
     const violations: Violation[] = [];
     const report = (promise: string): void => {
       const what = `at ${cluster.world.nowMs}, node ${this.node} is ${this.#lag()} entries behind`;
-      violations.push({ checker: "run", promise, what });
+      const checkClass = promise === PROMISES.readiness ? "safety" : "convergence";
+      violations.push({ checker: "run", checkClass, promise, what });
     };
     if (this.#lag() >= LAG_ENTRIES && this.#isReady()) report(PROMISES.readiness);
     workload.emptyLarge();

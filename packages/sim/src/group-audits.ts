@@ -6,7 +6,7 @@
 import type { GroupId, NodeId } from "@kqueuey/base";
 import { Auditor } from "./auditor/auditor.ts";
 import { CalmPeriods } from "./checkers/calm-periods.ts";
-import type { Checker, Violation } from "./checkers/checker.ts";
+import { type Checker, describeViolation, type Violation } from "./checkers/checker.ts";
 import { CrossGroupMessages } from "./checkers/cross-group-messages.ts";
 import { EngineInvariants } from "./checkers/engine-invariants.ts";
 import {
@@ -95,8 +95,7 @@ export class GroupAudits implements ObservedGroups {
     const ofTopics = this.topics?.observersOf(group, { auditor, log }) ?? [];
     const checkers = [...own, ...ofJobs, ...ofTopics, ...(group === GROUP ? this.#global : [])];
     const tracer = new ViolationTracer(checkers, (id, violation) => {
-      const { promise, checker, what } = violation;
-      this.cluster.log(id, `${VIOLATION_PREFIX}${promise} (${checker}): ${what}`);
+      this.cluster.log(id, VIOLATION_PREFIX + describeViolation(violation));
       this.#deps.onViolation(violation);
     });
     return [...checkers, log, tracer];

@@ -4,7 +4,15 @@
  * apply to real clusters, and the parts on which `@kqueuey/stack` runs servers and clients.
  */
 export { checkHistory } from "./checkers/check-history.ts";
-export type { Checker, Violation } from "./checkers/checker.ts";
+export {
+  type Checker,
+  describeViolation,
+  type Evidence,
+  evidenceOf,
+  tooLate,
+  unfinished,
+  type Violation,
+} from "./checkers/checker.ts";
 export { EngineInvariants } from "./checkers/engine-invariants.ts";
 export { WALL_EPOCH_MS } from "./cluster/clocks.ts";
 export { type ProcessServer, SimCluster } from "./cluster/cluster.ts";

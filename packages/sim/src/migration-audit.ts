@@ -7,7 +7,7 @@ import type { GroupId } from "@kqueuey/base";
 import { LEVEL_MIN } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";
 import { readEntry } from "./auditor/entry-reader.ts";
-import type { Violation } from "./checkers/checker.ts";
+import { unfinished, type Violation } from "./checkers/checker.ts";
 import { ViolationList } from "./checkers/violation-list.ts";
 import { GROUP, type SimCluster } from "./cluster/cluster.ts";
 import { DEAD_MEMBER_MIGRATION, migrationFrom } from "./report/mix.ts";
@@ -36,7 +36,8 @@ export class MigrationAudit {
   end(): readonly Violation[] {
     for (const group of this.#cluster.activeGroups) {
       const level = this.#levelOf(group) ?? LEVEL_MIN;
-      if (level < LEVEL_MIN) this.#violations.report(`group ${group} is still at level ${level}`);
+      if (level < LEVEL_MIN)
+        this.#violations.report(unfinished(`group ${group} is still at level ${level}`));
     }
     return this.#violations.list;
   }

@@ -7,7 +7,7 @@
 import type { GroupId, NodeId } from "@kqueuey/base";
 import { LEVEL_MAX, LEVEL_MIN } from "@kqueuey/queue";
 import { hasCrossedBoundary, startBelowBoundary } from "./ageing/boundary-start.ts";
-import type { Violation } from "./checkers/checker.ts";
+import { type Evidence, evidenceOf, unfinished, type Violation } from "./checkers/checker.ts";
 import { checkErasure, endedBodies } from "./checkers/erased-bodies.ts";
 import { featuresUsed } from "./checkers/feature-use.ts";
 import { GROUP, SimCluster } from "./cluster/cluster.ts";
@@ -288,11 +288,14 @@ class Run {
   #check(drained: boolean): Violation[] {
     const cluster = this.#cluster;
     const violations: Violation[] = [];
-    const report = (promise: string, what: string): void => {
-      violations.push({ checker: "run", promise, what });
+    const report = (promise: string, observed: string | Evidence): void => {
+      violations.push({ checker: "run", promise, ...evidenceOf(observed) });
     };
     if (!drained)
-      report("the cluster makes progress once a majority is up", this.#describePending());
+      report(
+        "the cluster makes progress once a majority is up",
+        unfinished(this.#describePending()),
+      );
     for (const { node, reason } of cluster.fatalExits) {
       report("no node exits with a fatal error", `node ${node}: ${reason}`);
     }
@@ -301,13 +304,14 @@ class Run {
     const alarm = cluster.trace.find((line) => line.includes(" raft.entries_lost "));
     if (alarm !== undefined) report("no leader reports the loss of acknowledged entries", alarm);
     const leftOpen = drained ? this.#filesLeftOpen() : "";
-    if (leftOpen !== "") report("no file handles are leaked", leftOpen);
+    if (leftOpen !== "") report("no file handles are leaked", unfinished(leftOpen));
     // Waiting for files to close lets the groups append further entries.
     if (drained && cluster.hasGroups) this.#runUntil(() => this.#isSettled(), CLOSE_LIMIT_MS);
     for (const group of cluster.activeGroups) {
       const nodes = cluster.layout?.groups.find(({ id }) => id === group)?.nodes ?? cluster.ids;
       const states = new Set(nodes.map((id) => this.#stateOf(id, group)));
-      if (drained && states.size > 1) report("all replicas converge", [...states].join(" / "));
+      if (drained && states.size > 1)
+        report("all replicas converge", unfinished([...states].join(" / ")));
       for (const id of nodes) {
         const what = cluster.replica(id, group)?.machine.checkInvariants();
         if (what !== undefined)

@@ -186,7 +186,8 @@ export class ShortageAudit {
 
   #report(name: keyof typeof PROMISES, what: string): void {
     const when = `at ${this.#cluster.world.nowMs} with ${this.#plan.kind}`;
-    this.#record({ checker: "run", promise: PROMISES[name], what: `${when}, ${what}` });
+    const checkClass = name === "recovery" || name === "finishedWork" ? "convergence" : "safety";
+    this.#record({ checker: "run", checkClass, promise: PROMISES[name], what: `${when}, ${what}` });
   }
 
   #record(violation: Violation): void {

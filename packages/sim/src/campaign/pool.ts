@@ -4,6 +4,7 @@
  */
 import process from "node:process";
 import { Worker } from "node:worker_threads";
+import { type Evidence, unfinished } from "../checkers/checker.ts";
 import type { BasePlan } from "../plan.ts";
 import type { FirstFailing } from "../shrink/ddmin.ts";
 import { failedOutcome, type Job, type Outcome } from "./job.ts";
@@ -90,20 +91,21 @@ export class Pool {
         worker.off("message", settle).off("error", failed).off("exit", ended);
         resolve(outcome);
       };
-      const failJob = (checker: string, promise: string, what: string): void => {
+      const failJob = (checker: string, promise: string, evidence: Evidence): void => {
         this.#busy.delete(worker);
-        settle(failedOutcome({ checker, promise, what }, performance.now() - began));
+        settle(failedOutcome({ checker, promise, ...evidence }, performance.now() - began));
         void worker.terminate();
       };
       const crashed = "the simulator does not crash";
-      const failed = (error: unknown): void => failJob("crash", crashed, String(error));
-      const ended = (code: number): void => failJob("crash", crashed, `exit code ${code}`);
+      const failed = (error: unknown): void => failJob("crash", crashed, { what: String(error) });
+      const ended = (code: number): void =>
+        failJob("crash", crashed, { what: `exit code ${code}` });
       const before = processorMs();
       const checkLimit = (): void => {
         // Per-thread CPU time is not available, so divide the CPU time of the process evenly among the threads.
         const leftMs = limit - (processorMs() - before) / this.threads;
         if (leftMs > 0) timer = setTimeout(checkLimit, Math.max(leftMs, 100));
-        else failJob("hang", "every run terminates", `not finished after ${limit} ms`);
+        else failJob("hang", "every run terminates", unfinished(`not finished after ${limit} ms`));
       };
       let timer = setTimeout(checkLimit, limit);
       worker.on("message", settle).on("error", failed).on("exit", ended);

@@ -2,7 +2,7 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { join, relative } from "node:path";
 import type { BasePlan } from "../plan.ts";
-import { describeShrunk, type Failure } from "../report/failure.ts";
+import { describeShrunk, describeViolations, type Failure } from "../report/failure.ts";
 import { summariseTrace } from "../report/summary.ts";
 import { renderTimeline } from "../report/timeline.ts";
 import { failsLike, shrink } from "../shrink/shrink.ts";
@@ -60,10 +60,7 @@ export async function shrinkFailure<P extends BasePlan>(
   print(`${failure.name}, shrunk:`);
   for (const line of describeShrunk(failure.plan, plan, (each) => program.describeSize(each)))
     print(line);
-  for (const { checker, promise, what } of last.violations.slice(0, 3)) {
-    print(`  violated: ${promise}`);
-    print(`    found by ${checker}: ${what.slice(0, 600)}`);
-  }
+  for (const line of describeViolations(last.violations)) print(line);
   if (!failsAgain)
     print(
       "  the failure did not reproduce: a thread kept state from an earlier run, or was too slow",

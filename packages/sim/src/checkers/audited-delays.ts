@@ -4,7 +4,7 @@
  */
 import type { Auditor } from "../auditor/auditor.ts";
 import { messagesOf } from "../history/messages.ts";
-import type { Checker, RunEnd, Violation } from "./checker.ts";
+import { type Checker, type RunEnd, unfinished, type Violation } from "./checker.ts";
 import { ViolationList } from "./violation-list.ts";
 
 /** Reports a message that is granted before its delay expires, or that stays delayed afterwards. */
@@ -38,7 +38,7 @@ export class AuditedDelays implements Checker {
       if (message.state !== "delayed" || !end.drained) continue;
       if (message.visibleAt > this.#auditor.now) continue;
       this.#violations.report(
-        `${message.body}: delayed until ${message.visibleAt}, but still not available`,
+        unfinished(`${message.body}: delayed until ${message.visibleAt}, but still not available`),
       );
     }
   }

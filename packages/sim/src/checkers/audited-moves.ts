@@ -9,7 +9,7 @@ import type { Entry } from "@kqueuey/raft";
 import type { Auditor, TaskAfter } from "../auditor/auditor.ts";
 import type { Task } from "../auditor/model.ts";
 import { LATE_MS, nextStepOf } from "../auditor/move-tasks.ts";
-import type { Checker, RunEnd, Violation } from "./checker.ts";
+import { type Checker, type RunEnd, tooLate, unfinished, type Violation } from "./checker.ts";
 import { oneLeaderBetween } from "./one-leader-between.ts";
 import { ViolationList } from "./violation-list.ts";
 
@@ -68,13 +68,13 @@ export class AuditedMoves implements Checker {
     for (const { dueAt, takenAt } of task.late) {
       if (!oneLeaderBetween(this.#auditor, dueAt, takenAt)) continue;
       this.#violations.report(
-        `a move step of ${task.source.name} was due at ${dueAt}, but ran at ${takenAt}`,
+        tooLate(`a move step of ${task.source.name} was due at ${dueAt}, but ran at ${takenAt}`),
       );
     }
     const isFinished = task.status !== "running" || task.source.isDeleted;
     if (isFinished || !drained || this.#auditor.now <= nextStepOf(task) + LATE_MS) return;
     this.#violations.report(
-      `a move task of ${task.source.name} has been due since ${nextStepOf(task)}`,
+      unfinished(`a move task of ${task.source.name} has been due since ${nextStepOf(task)}`),
     );
   }
 }

@@ -8,7 +8,7 @@ import type { NodeId } from "@kqueuey/base";
 import { readEntryHeader } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";
 import type { NodeView } from "../cluster/observer.ts";
-import type { Checker, RunEnd, Violation } from "./checker.ts";
+import { type Checker, type RunEnd, unfinished, type Violation } from "./checker.ts";
 import { ViolationList } from "./violation-list.ts";
 
 /** The maximum difference between the clock rates of two machines. */
@@ -101,7 +101,7 @@ export class ClusterTime implements Checker {
     const behindMs = most.ms - last.ms - (last.atMs - most.atMs) * DRIFT;
     if (behindMs <= BEHIND_MS) return;
     this.#violations.report(
-      `cluster time is ${Math.round(behindMs)} ms behind at the end of the run`,
+      unfinished(`cluster time is ${Math.round(behindMs)} ms behind at the end of the run`),
     );
   }
 }

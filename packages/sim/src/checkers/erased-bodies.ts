@@ -8,7 +8,7 @@
 import type { NodeId } from "@kqueuey/base";
 import type { SimCluster } from "../cluster/cluster.ts";
 import { PADDING } from "../workload/response.ts";
-import type { Violation } from "./checker.ts";
+import { unfinished, type Violation } from "./checker.ts";
 import type { ObservedGroups } from "./observed-groups.ts";
 
 const PROPERTY = {
@@ -59,7 +59,7 @@ export function checkErasure(
   }
   return [...awaited.keys()].map((id) => ({
     ...PROPERTY,
-    what: `node ${id} did not complete two erasure passes within ${PASSES_LIMIT_MS} ms`,
+    ...unfinished(`node ${id} did not complete two erasure passes within ${PASSES_LIMIT_MS} ms`),
   }));
 }
 

@@ -5,7 +5,7 @@
 
 import type { Auditor } from "../auditor/auditor.ts";
 import type { Grant } from "../auditor/model.ts";
-import type { Checker, RunEnd, Violation } from "./checker.ts";
+import { type Checker, type RunEnd, tooLate, unfinished, type Violation } from "./checker.ts";
 import { oneLeaderBetween } from "./one-leader-between.ts";
 import { ViolationList } from "./violation-list.ts";
 
@@ -39,7 +39,9 @@ export class LeaseExpiry implements Checker {
     if (grant.end === undefined) {
       if (drained && this.#auditor.now > deadline + BOUND_MS) {
         this.#violations.report(
-          `${name}: the lease expired at ${deadline}, but the message was never requeued`,
+          unfinished(
+            `${name}: the lease expired at ${deadline}, but the message was never requeued`,
+          ),
         );
       }
       return;
@@ -48,7 +50,9 @@ export class LeaseExpiry implements Checker {
     if (grant.end !== "deadline" || endedAt <= deadline + BOUND_MS) return;
     if (!oneLeaderBetween(this.#auditor, deadline, endedAt)) return;
     this.#violations.report(
-      `${name}: the lease expired at ${deadline}, but the message was requeued at ${endedAt}`,
+      tooLate(
+        `${name}: the lease expired at ${deadline}, but the message was requeued at ${endedAt}`,
+      ),
     );
   }
 }

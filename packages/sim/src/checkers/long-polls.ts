@@ -5,7 +5,7 @@
  */
 import type { History } from "../history/history.ts";
 import type { CalmPeriods, Period } from "./calm-periods.ts";
-import type { Checker, RunEnd, Violation } from "./checker.ts";
+import { type Checker, type RunEnd, tooLate, type Violation } from "./checker.ts";
 import type { ObservedGroups } from "./observed-groups.ts";
 import { type PartitionStates, partitionStatesOf } from "./partition-states.ts";
 import { ViolationList } from "./violation-list.ts";
@@ -50,7 +50,9 @@ export class LongPolls implements Checker {
           const what = this.#check(idle, attempts.get(name) ?? []);
           if (what === undefined) continue;
           this.#violations.report(
-            `partition ${partition.id} of ${name} had a message from ${idle.fromMs} to ${idle.untilMs}, but ${what}`,
+            tooLate(
+              `partition ${partition.id} of ${name} had a message from ${idle.fromMs} to ${idle.untilMs}, but ${what}`,
+            ),
           );
         }
       }

@@ -1,5 +1,5 @@
 /** Collects the violations of one checker. Only the first few are kept, because more add no information. */
-import type { Violation } from "./checker.ts";
+import { type Evidence, evidenceOf, type Violation } from "./checker.ts";
 
 const VIOLATIONS_MAX = 5;
 
@@ -14,8 +14,8 @@ export class ViolationList {
     this.#promise = promise;
   }
 
-  report(what: string): void {
+  report(observed: string | Evidence): void {
     if (this.list.length === VIOLATIONS_MAX) return;
-    this.list.push({ checker: this.#checker, promise: this.#promise, what });
+    this.list.push({ checker: this.#checker, promise: this.#promise, ...evidenceOf(observed) });
   }
 }

@@ -1,7 +1,7 @@
 /** Formats the report of a failed run. */
-import type { Violation } from "../checkers/checker.ts";
+import { describeViolation, type Violation } from "../checkers/checker.ts";
 import type { BasePlan } from "../plan.ts";
-import { describeFault } from "./timeline.ts";
+import { describeFault, VIOLATION_PREFIX } from "./timeline.ts";
 
 /** A plan whose run had violations. */
 export interface Failure<P = BasePlan> {
@@ -14,19 +14,27 @@ export interface Failure<P = BasePlan> {
 }
 
 const VIOLATIONS_SHOWN = 5;
-const WHAT_MAX = 600;
+const LINE_LENGTH_MAX = 750;
 
 /** Returns the lines that report the violations and the replay command. */
 export function describeFailure(failure: Failure, commit: string): string[] {
   const { name, replay, violations } = failure;
-  const lines = [`FAILED ${name}, commit ${commit}`];
-  for (const { checker, promise, what } of violations.slice(0, VIOLATIONS_SHOWN)) {
-    lines.push(`  violated: ${promise}`, `    found by ${checker}: ${what.slice(0, WHAT_MAX)}`);
-  }
+  return [
+    `FAILED ${name}, commit ${commit}`,
+    ...describeViolations(violations),
+    `  replay: ${replay}`,
+  ];
+}
+
+/** Returns the lines that report the first violations. Safety comes first, so that no other class can hide it. */
+export function describeViolations(violations: readonly Violation[]): string[] {
+  const rank = ({ checkClass = "safety" }: Violation): number => Number(checkClass !== "safety");
+  const lines = violations
+    .toSorted((one, other) => rank(one) - rank(other))
+    .slice(0, VIOLATIONS_SHOWN)
+    .map((each) => `  ${VIOLATION_PREFIX}${describeViolation(each).slice(0, LINE_LENGTH_MAX)}`);
   const more = violations.length - VIOLATIONS_SHOWN;
-  if (more > 0) lines.push(`  and ${more} more`);
-  lines.push(`  replay: ${replay}`);
-  return lines;
+  return more > 0 ? [...lines, `  and ${more} more`] : lines;
 }
 
 /** Returns the lines that compare a plan with its shrunk form and list the remaining faults. */

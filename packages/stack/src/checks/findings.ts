@@ -1,5 +1,5 @@
 /** The promises that the job workload checks, and what one run has found. */
-import type { Violation } from "@kqueuey/sim";
+import { type Evidence, evidenceOf, unfinished, type Violation } from "@kqueuey/sim";
 
 /** What users are promised, by the name of the check. */
 export const PROMISES = {
@@ -55,10 +55,16 @@ export class Findings {
     this.#onViolation = onViolation;
   }
 
-  report(checker: Check, what: string): void {
+  /** A plain text describes a safety violation, except for `drains`, which checks only convergence. */
+  report(checker: Check, observed: string | Evidence): void {
     const earlier = this.violations.filter((each) => each.checker === checker);
     if (earlier.length === VIOLATIONS_PER_CHECK_MAX) return;
-    const violation = { checker, promise: PROMISES[checker], what };
+    const evidence = evidenceOf(observed);
+    const violation = {
+      checker,
+      promise: PROMISES[checker],
+      ...(checker === "drains" ? unfinished(evidence.what) : evidence),
+    };
     this.violations.push(violation);
     this.#onViolation?.(violation);
   }

@@ -15,6 +15,7 @@ import type { AccessKey } from "@kqueuey/contract";
 import type { ServedNode, ServerConfig } from "@kqueuey/server/testing";
 import {
   type Checker,
+  describeViolation,
   EngineInvariants,
   groupConfigOf,
   type Nemesis,
@@ -22,6 +23,7 @@ import {
   raftCheckers,
   SimCluster,
   stream,
+  unfinished,
   VIOLATION_PREFIX,
   type Violation,
   WALL_EPOCH_MS,
@@ -74,7 +76,7 @@ export async function simulate<T>(
   return await stack
     .run(() => script(stack))
     .finally(() => {
-      const lines = stack.result().violations.map(({ checker, what }) => `${checker}: ${what}`);
+      const lines = stack.result().violations.map(describeViolation);
       if (lines.length > 0) throw new Error(`the run had violations:\n${lines.join("\n")}`);
     });
 }
@@ -214,7 +216,11 @@ export class StackCluster {
     faults.heal();
     if (!(await this.until(() => faults.nemesis.isHealed && this.#hasLeaders()))) {
       const what = `no recovery within ${WAIT_LIMIT_MS} ms; ${faults.nemesis.recoveries} nodes await readmission`;
-      this.report({ checker: "run", promise: "the cluster recovers once its faults end", what });
+      this.report({
+        checker: "run",
+        promise: "the cluster recovers once its faults end",
+        ...unfinished(what),
+      });
     }
     this.#earlierFaults.push(faults);
     this.#faults = new FaultInjector(this.#network, this.#plan);
@@ -249,7 +255,7 @@ export class StackCluster {
 
   report(violation: Violation): void {
     this.#violations.push(violation);
-    this.log(`${VIOLATION_PREFIX}${violation.promise} (${violation.checker}): ${violation.what}`);
+    this.log(VIOLATION_PREFIX + describeViolation(violation));
   }
 
   /** Returns the report of the run so far. Its features are the faults that took effect and the reached caps. */

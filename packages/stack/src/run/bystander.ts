@@ -5,8 +5,10 @@
  * - A call may fail with a transient error only if a node or a connection had a fault during that round.
  * - A call may be refused only if a fault has taken away disk space. No other queue may cause a refusal.
  */
+
 import { type ClusterClient, KQueueyError } from "@kqueuey/client";
 import { decodeErrorPayload, decodeFrame, FRAME_KIND } from "@kqueuey/contract";
+import { tooLate } from "@kqueuey/sim";
 import type { Findings } from "../checks/findings.ts";
 import type { StackCluster } from "../cluster/stack-cluster.ts";
 
@@ -67,7 +69,7 @@ export class Bystander {
         return round.hasEnded;
       }, ROUND_MS_MAX);
       if (!isInTime && !round.hadFault)
-        this.#findings.report("bystander", `a message took more than ${ROUND_MS_MAX} ms`);
+        this.#findings.report("bystander", tooLate(`a message took more than ${ROUND_MS_MAX} ms`));
       const error = await outcome;
       if (error === undefined) this.#findings.add("bystander");
       else if (!KQueueyError.is(error)) throw error;

@@ -2,7 +2,9 @@
  * A flood fills the memory or the disks through a pipeline, whose last queue has no worker and gets no sends during
  * the shortage. The producer at the start must be refused before the resource runs out, and be served after a purge.
  */
+
 import { type ClusterClient, DeadLetter, KQueueyError } from "@kqueuey/client";
+import { unfinished } from "@kqueuey/sim";
 import type { Findings } from "../checks/findings.ts";
 import type { StackCluster } from "../cluster/stack-cluster.ts";
 
@@ -85,7 +87,11 @@ export async function runFlood(
     return false;
   };
   if (await stack.until(isServed)) findings.add(`${resource}Flood`);
-  else findings.report("charges", `the producer is still refused after a purge: ${await send()}`);
+  else
+    findings.report(
+      "charges",
+      unfinished(`the producer is still refused after a purge: ${await send()}`),
+    );
   await client.close();
 }
 

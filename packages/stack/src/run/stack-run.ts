@@ -54,6 +54,7 @@ class StackRun {
       stack.report({
         checker: "drains",
         promise: PROMISES.drains,
+        checkClass: "convergence",
         what: "a call or a shutdown hangs",
       });
     };

@@ -48,7 +48,7 @@ test("shrinking keeps only the steps and arguments that a difference needs", asy
     "Seed 7:",
     "  learn('b')",
     "  check()",
-    "The last step differs in result:",
+    "[safety] The last step differs in result:",
     "  one node: false",
     "  faulty: true",
   ]);

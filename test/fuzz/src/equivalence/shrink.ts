@@ -43,7 +43,7 @@ export async function shrink(found: Finding, attemptsMax: number = ATTEMPTS_MAX)
   return best;
 }
 
-/** Formats a finding as its program, followed by the two values that differ. */
+/** Formats a finding as its program, followed by the class of the check and the two values that differ. */
 export function formatFinding({ program, layout, difference }: Finding): string {
   const lines = program.lines.map(({ step, node, slowNode, failure }) => {
     const notes = [
@@ -54,10 +54,12 @@ export function formatFinding({ program, layout, difference }: Finding): string 
     const comment = notes.filter((note) => note !== false).join(", ");
     return `  ${step.text}${comment === "" ? "" : ` // ${comment}`}`;
   });
+  // These two fields say when a step ended. All others are part of its result.
+  const isTiming = ["round", "isLate"].includes(difference.path[0] ?? "");
   return [
     `Seed ${program.seed}:`,
     ...lines,
-    `The last step differs in ${difference.path.join(".")}:`,
+    `[${isTiming ? "time bound" : "safety"}] The last step differs in ${difference.path.join(".")}:`,
     `  ${REFERENCE.name}: ${show(difference.expected)}`,
     `  ${layout.name}: ${show(difference.actual)}`,
   ].join("\n");

@@ -9,6 +9,7 @@ import type { Grant, Message, Queue } from "../../auditor/model.ts";
 import type { GrantedMessage, MessageId } from "../../history/event.ts";
 import type { Call, History } from "../../history/history.ts";
 import type { CalmPeriods, Period } from "../calm-periods.ts";
+import type { Evidence } from "../checker.ts";
 import type { GroupAudit } from "../observed-groups.ts";
 import { bodyIn, idOf, type Snapshot } from "./job-state.ts";
 
@@ -54,7 +55,7 @@ export interface JobFacts {
 export interface JobCheck {
   readonly name: string;
   readonly promise: string;
-  check(facts: JobFacts): Iterable<string>;
+  check(facts: JobFacts): Iterable<string | Evidence>;
 }
 
 /** While the cluster is calm, a waiting call is answered within this time after its answer exists. */

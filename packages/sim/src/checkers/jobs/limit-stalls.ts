@@ -3,6 +3,7 @@
  * that the limits allow, whether another group is limited, a token has just arrived, or a lease or a hold has ended.
  */
 import type { Period } from "../calm-periods.ts";
+import { tooLate } from "../checker.ts";
 import {
   type JobCheck,
   type JobQueue,
@@ -27,8 +28,10 @@ export const limitStalls: JobCheck = {
         const attempt = undisturbedAttempt(call, queue, calm);
         const missed = attempt && idle.find((period) => overlapMs(period, attempt) >= WAKE_MS);
         if (missed === undefined) continue;
-        yield `${name} could have granted a message from ${missed.fromMs} to ${missed.untilMs}, ` +
-          `but call ${call.invoked.call} kept waiting`;
+        yield tooLate(
+          `${name} could have granted a message from ${missed.fromMs} to ${missed.untilMs}, ` +
+            `but call ${call.invoked.call} kept waiting`,
+        );
       }
     }
   },

@@ -6,7 +6,7 @@
 import { METADATA_GROUP } from "@kqueuey/replica";
 import type { NodeView } from "../../cluster/observer.ts";
 import type { CalmPeriods } from "../calm-periods.ts";
-import type { Checker, Violation } from "../checker.ts";
+import { type Checker, tooLate, type Violation } from "../checker.ts";
 import type { ObservedGroups } from "../observed-groups.ts";
 import { ViolationList } from "../violation-list.ts";
 
@@ -65,7 +65,9 @@ export class OverdueSchedules implements Checker {
     for (const period of this.#periods) {
       const calm = this.#calm.within(period);
       if (calm.some(({ fromMs, untilMs }) => untilMs - fromMs >= OVERDUE_MS_MAX))
-        this.#violations.report(`${period.what} from ${period.fromMs} to ${period.untilMs}`);
+        this.#violations.report(
+          tooLate(`${period.what} from ${period.fromMs} to ${period.untilMs}`),
+        );
     }
   }
 

@@ -7,6 +7,7 @@ import { isWaitingFollowUp } from "../../auditor/jobs/job-store.ts";
 import type { Message } from "../../auditor/model.ts";
 import type { Call } from "../../history/history.ts";
 import type { CalmPeriods } from "../calm-periods.ts";
+import { type Evidence, tooLate } from "../checker.ts";
 import { countBy, type JobCheck, type JobQueue, WAKE_MS } from "./job-facts.ts";
 
 /** Allows for the time between the start of a hold and the moment at which its entry is applied. */
@@ -111,7 +112,7 @@ function timeAt({ auditor, log }: JobQueue, clusterMs: number): number {
 }
 
 /** A hold reaches the other partitions promptly only while the cluster is calm. */
-function* checkHolds(holder: JobQueue, other: JobQueue, calm: CalmPeriods): Iterable<string> {
+function* checkHolds(holder: JobQueue, other: JobQueue, calm: CalmPeriods): Iterable<Evidence> {
   for (const { group, ms, index } of holder.model.jobs.ownHolds) {
     const heldAtMs = holder.log.timeOf(index);
     for (const grant of other.model.grants) {
@@ -119,7 +120,9 @@ function* checkHolds(holder: JobQueue, other: JobQueue, calm: CalmPeriods): Iter
       const isHeld = heldAtMs + WAKE_MS < atMs && atMs < heldAtMs + ms - COMMIT_MS_MAX;
       if (!isHeld || grant.message.group !== group) continue;
       if (calm.covers({ fromMs: heldAtMs - WAKE_MS, untilMs: atMs }))
-        yield `${grant.message.body} was granted at ${atMs}, but partition ${holder.model.id} held its group for ${ms} ms from ${heldAtMs}`;
+        yield tooLate(
+          `${grant.message.body} was granted at ${atMs}, but partition ${holder.model.id} held its group for ${ms} ms from ${heldAtMs}`,
+        );
     }
   }
 }

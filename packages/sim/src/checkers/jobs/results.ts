@@ -6,6 +6,7 @@ import { isSameStatus } from "../../auditor/jobs/job-rules.ts";
 import type { MessageId, MessageStatus } from "../../history/event.ts";
 import type { Call } from "../../history/history.ts";
 import type { CalmPeriods, Period } from "../calm-periods.ts";
+import { type Evidence, tooLate } from "../checker.ts";
 import {
   type JobCheck,
   type JobQueue,
@@ -26,8 +27,12 @@ export const results: JobCheck = {
       const { operation } = call.invoked;
       if (operation.kind !== "result") continue;
       const holders = queues.filter(({ model }) => model.jobs.statuses.has(operation.messageId));
-      const what = holders.length > 0 ? checkLookup(call, holders, calm) : undefined;
-      if (what !== undefined) yield `call ${call.invoked.call} for ${operation.messageId} ${what}`;
+      const found = holders.length > 0 ? checkLookup(call, holders, calm) : undefined;
+      if (found === undefined) continue;
+      yield {
+        ...found,
+        what: `call ${call.invoked.call} for ${operation.messageId} ${found.what}`,
+      };
     }
   },
 };
@@ -36,7 +41,7 @@ function checkLookup(
   call: Call,
   holders: readonly JobQueue[],
   calm: CalmPeriods,
-): string | undefined {
+): Evidence | undefined {
   const { invoked, completed } = call;
   const { operation } = invoked;
   if (operation.kind !== "result" || completed?.response.kind !== "result") return undefined;
@@ -45,14 +50,18 @@ function checkLookup(
     (period) => overlapMs(period, { fromMs: invoked.atMs, untilMs: completed.atMs }) >= 0,
   );
   if (!during.some((period) => isSameStatus(period, response)))
-    return `returned ${describe(response)}, but the message was ${during.map(describe).join(", then ")}`;
+    return {
+      what: `returned ${describe(response)}, but the message was ${during.map(describe).join(", then ")}`,
+    };
   const [attempt, ...others] = holders.map((queue) => undisturbedAttempt(call, queue, calm));
   if (attempt === undefined || others.includes(undefined)) return undefined;
   const tookMs = completed.atMs - invoked.atMs;
   if (isPending(response) && tookMs < operation.waitMs - EARLY_MS_MAX)
-    return `gave up after ${tookMs} of ${operation.waitMs} ms`;
+    return { what: `gave up after ${tookMs} of ${operation.waitMs} ms` };
   const ended = during.find((each) => !isPending(each) && overlapMs(each, attempt) >= WAKE_MS);
-  return ended && `waited until ${completed.atMs}, but the message had ended at ${ended.fromMs}`;
+  return (
+    ended && tooLate(`waited until ${completed.atMs}, but the message had ended at ${ended.fromMs}`)
+  );
 }
 
 /** Returns the statuses of a message in true time. The newest partition that knows the message decides each of them. */

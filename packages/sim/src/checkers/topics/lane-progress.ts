@@ -7,7 +7,7 @@ import { type GroupId, must } from "@kqueuey/base";
 import type { Copy } from "../../auditor/topics/topic-model.ts";
 import { GROUP } from "../../cluster/cluster.ts";
 import type { NodeView } from "../../cluster/observer.ts";
-import type { Checker, Violation } from "../checker.ts";
+import { type Checker, tooLate, type Violation } from "../checker.ts";
 import type { ObservedGroups } from "../observed-groups.ts";
 import { ViolationList } from "../violation-list.ts";
 import { describeCopy, targetAt } from "./topic-facts.ts";
@@ -45,7 +45,7 @@ export class LaneProgress implements Checker {
     for (const [copy, sinceMs] of this.#since) {
       if (nowMs - sinceMs <= WAIT_MS_MAX) continue;
       this.#since.delete(copy);
-      this.#violations.report(`${describeCopy(copy)} waited from ${sinceMs} to ${nowMs}`);
+      this.#violations.report(tooLate(`${describeCopy(copy)} waited from ${sinceMs} to ${nowMs}`));
     }
   }
 

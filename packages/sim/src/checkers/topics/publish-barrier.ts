@@ -5,6 +5,7 @@
 
 import type { Publication } from "../../auditor/topics/topic-model.ts";
 import type { Period } from "../calm-periods.ts";
+import { tooLate } from "../checker.ts";
 import { describeCopy, type TopicCheck, type TopicFacts } from "./topic-facts.ts";
 
 /** No reply waits for a lane that an earlier fault has stalled. The courier has resumed after this much calm. */
@@ -23,7 +24,9 @@ export const publishBarrier: TopicCheck = {
       const period = { fromMs: invoked.atMs - RESUME_MS, untilMs: completed.atMs };
       if (!facts.calm.covers(period) || hasInterruptedCreation(facts, period)) continue;
       if (completed.atMs - (completed.attemptAtMs ?? 0) > REPLY_MS_MAX)
-        yield `call ${invoked.call} waited from ${completed.attemptAtMs} to ${completed.atMs}`;
+        yield tooLate(
+          `call ${invoked.call} waited from ${completed.attemptAtMs} to ${completed.atMs}`,
+        );
       for (const publication of facts.confirmedBy(call))
         yield* lateCopies(facts, publication, completed.atMs);
     }

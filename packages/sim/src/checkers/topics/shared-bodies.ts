@@ -5,7 +5,7 @@
 import type { NodeId } from "@kqueuey/base";
 import type { Auditor } from "../../auditor/auditor.ts";
 import type { NodeView } from "../../cluster/observer.ts";
-import type { Checker, RunEnd, Violation } from "../checker.ts";
+import { type Checker, type RunEnd, unfinished, type Violation } from "../checker.ts";
 import { bodyDifferences } from "../message-fate.ts";
 import { ViolationList } from "../violation-list.ts";
 
@@ -51,7 +51,7 @@ export class SharedBodies implements Checker {
       const stored = this.#storedReferences(id);
       if (stored !== needed)
         this.#violations.report(
-          `node ${id} stores bodies for ${stored} messages, but has ${needed}`,
+          unfinished(`node ${id} stores bodies for ${stored} messages, but has ${needed}`),
         );
     }
   }

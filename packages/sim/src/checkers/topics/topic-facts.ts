@@ -14,13 +14,14 @@ import type { MessageId, NewMessage } from "../../history/event.ts";
 import type { Call, History } from "../../history/history.ts";
 import { messageIdOf } from "../../workload/response.ts";
 import type { CalmPeriods } from "../calm-periods.ts";
+import type { Evidence } from "../checker.ts";
 import type { GroupAudit } from "../observed-groups.ts";
 
 /** A check of one guarantee, which yields a description of each violation. */
 export interface TopicCheck {
   readonly name: string;
   readonly promise: string;
-  check(facts: TopicFacts): Iterable<string>;
+  check(facts: TopicFacts): Iterable<string | Evidence>;
 }
 
 /** A call that publishes a batch. */
