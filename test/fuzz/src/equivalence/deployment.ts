@@ -41,6 +41,8 @@ export class Deployment {
   /** The broker operations and SQS actions that have been called since the start of the line. */
   readonly called: Set<string> = new Set();
   readonly failures: FailureTrigger;
+  /** Whether a killed node has started again. */
+  hasRestarted = false;
   readonly #stack: StackCluster;
   readonly #app: AppProcess;
   readonly #counts: FailureCounts;
@@ -100,6 +102,7 @@ export class Deployment {
       knowsLeaders: () => this.#knowsLeaders(),
       hasCallsInFlight: () => this.#callsInFlight > 0,
       onRestart: (node) => {
+        this.hasRestarted = true;
         const client = this.#clients.get(node);
         if (client !== undefined) this.#movedClients.push(client);
         this.#clients.delete(node);

@@ -14,6 +14,7 @@ function differenceOf(
     delayMs: 0,
     mayHaveRetried: false,
     hasNewLeader: false,
+    hasRestarted: false,
     ...conditions,
   });
   return findDifference(expected, actual, tolerance)?.path.join(".");
@@ -23,6 +24,18 @@ test("only a new leader may forget the holder of a job, and it may not name anot
   expect(differenceOf({ worker: "a" }, {}, { layout: FAILING })).toBe("worker");
   expect(differenceOf({ worker: "a" }, {}, { hasNewLeader: true })).toBeUndefined();
   expect(differenceOf({ worker: "a" }, { worker: "b" }, { hasNewLeader: true })).toBe("worker");
+});
+
+test("only a restarted node may forget expiries, and it may not invent any", () => {
+  const stats = { expired: 2, lastExpiredAtMs: 8_000 };
+  const restarted = { layout: FAILING, hasRestarted: true };
+  expect(differenceOf(stats, {}, { layout: FAILING })).toBe("expired");
+  expect(differenceOf(stats, {}, restarted)).toBeUndefined();
+  expect(differenceOf(stats, { ...stats, expired: 3 }, restarted)).toBe("expired");
+  expect(differenceOf(stats, { ...stats, lastExpiredAtMs: 16_000 }, restarted)).toBe(
+    "lastExpiredAtMs",
+  );
+  expect(differenceOf({ expired: 2 }, { expired: 1 }, restarted)).toBe("expired");
 });
 
 test.each([

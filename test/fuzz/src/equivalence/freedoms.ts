@@ -16,6 +16,8 @@ export interface RunConditions {
   readonly mayHaveRetried: boolean;
   /** Whether the leader of any Raft group has changed since the first receive. */
   readonly hasNewLeader: boolean;
+  /** Whether any node has loaded its state again since the program began. */
+  readonly hasRestarted: boolean;
 }
 
 /** Opaque values. Message ids are not among them, because `Caller.observe` replaces those with labels. */
@@ -47,7 +49,7 @@ const UNKNOWN_FATE =
 
 /** Returns the function that says whether a field may have different values on the reference and in a run. */
 export function toleranceOf(conditions: RunConditions): Tolerance {
-  const { layout, delayMs, mayHaveRetried, hasNewLeader } = conditions;
+  const { layout, delayMs, mayHaveRetried, hasNewLeader, hasRestarted } = conditions;
   const driftMs = delayMs + TIMER_DELAY_MS_MAX + SLACK_MS + (layout.hasFailures ? RECOVERY_MS : 0);
   return (field, expected, actual, owner) => {
     if (layout.hasPartitions && PARTITIONING.test(field)) return true;
@@ -55,6 +57,7 @@ export function toleranceOf(conditions: RunConditions): Tolerance {
     if (ESTIMATES.test(field)) return isEstimate(field, actual);
     if (mayHaveRetried && omitsDuplicates(field, expected, actual)) return true;
     if (layout.hasFailures && forgetsFate(field, expected, actual)) return true;
+    if (hasRestarted && forgetsExpiries(field, expected, actual, owner)) return true;
     // The workers of failed attempts are also forgotten when their partition is removed.
     const mayForget = hasNewLeader || (layout.hasPartitions && "failedAtMs" in owner);
     if (mayForget && forgetsWorker(field, expected, actual, owner)) return true;
@@ -109,6 +112,17 @@ function forgetsFate(field: string, expected: unknown, actual: unknown): boolean
     String(expected).startsWith("gone: ") &&
     String(actual).startsWith(UNKNOWN_FATE)
   );
+}
+
+/** A node counts the expiries of a queue only since it loaded its state, so it may report fewer, but never more. */
+function forgetsExpiries(
+  field: string,
+  expected: unknown,
+  actual: unknown,
+  owner: Fields,
+): boolean {
+  const isExpiry = "lastExpiredAtMs" in owner && /^(expired|lastExpiredAtMs)$/.test(field);
+  return isExpiry && Number(actual ?? 0) < Number(expected);
 }
 
 /** A new leader does not know who holds a job or where an attempt has failed. */

@@ -144,9 +144,15 @@ export async function checkProgram(
         counts.shortenedRuns += 1;
         return undefined;
       }
-      const { hasNewLeader } = deployment;
+      const { hasNewLeader, hasRestarted } = deployment;
       const mayHaveRetried = recoveredAtMs > startMs;
-      const tolerance = toleranceOf({ layout, delayMs, mayHaveRetried, hasNewLeader });
+      const tolerance = toleranceOf({
+        layout,
+        delayMs,
+        mayHaveRetried,
+        hasNewLeader,
+        hasRestarted,
+      });
       const difference = findDifference(results[at], result, tolerance);
       if (difference === undefined) continue;
       if (deployment.hasPartialSearch && reportsPartialSearch(inspect(result, { depth: null }))) {

@@ -6,6 +6,7 @@ import type {
 import type { Caller } from "../caller.ts";
 import { TICK_MS } from "../deployment.ts";
 import { callText, type Step, shrinkable, step, withoutOneOption } from "../step.ts";
+import { ROUND_MS } from "../timing.ts";
 import { changeableAttributes, newAttributes } from "./arguments.ts";
 import type { Choices, Generator } from "./choices.ts";
 import { describe, pausedQueues } from "./inspection.ts";
@@ -130,9 +131,14 @@ export function createQueue(choices: Choices, queue: QueueRole): Step {
 /** A step that changes the attributes of a queue. */
 export function setAttributes(queue: string, given: QueueAttributeChanges): Step {
   return shrinkable(given, withoutOneOption, (changes) =>
-    step(callText("setQueueAttributes", queue, changes), ({ client, limitedQueues }) => {
-      if (changes.groupLimit) limitedQueues.add(queue);
-      return client.setQueueAttributes(queue, changes);
+    step(callText("setQueueAttributes", queue, changes), async (caller) => {
+      if (changes.groupLimit) caller.limitedQueues.add(queue);
+      const result = await caller.client.setQueueAttributes(queue, changes);
+      // Messages that are older than the new retention expire on a timer, with which no call may race.
+      const { retentionMs } = changes;
+      if (retentionMs && retentionMs < caller.deployment.elapsedMs)
+        await caller.sleepUntil(ROUND_MS);
+      return result;
     }),
   );
 }
