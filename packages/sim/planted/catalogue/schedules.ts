@@ -3,7 +3,7 @@ import { must } from "@kqueuey/base";
 import type { Plan } from "../../src/plan.ts";
 import type { PlantedBug } from "../bug.ts";
 import { withJobLoad } from "../job-tuning.ts";
-import { faultFree, withFaults, withLoad } from "../tuning.ts";
+import { faultFree, withFaults, withLoad, withSmallFiles } from "../tuning.ts";
 
 function scheduled(plan: Plan): Plan {
   return withJobLoad(plan, { clients: { schedules: 2 }, load: { senders: 1, workers: 1 } });
@@ -30,6 +30,13 @@ function withLateOffers(plan: Plan): Plan {
 function withSetback(plan: Plan, byMs: number): Plan {
   const faults = [{ kind: "clock-jump", atMs: 3_000, victim: "leader", byMs: -byMs } as const];
   return { ...scheduled(plan), faultyMs: 9_000, faults };
+}
+
+/** Fills all disks for a while once the schedules exist, so that the queue refuses some of their runs. */
+function withFullDisks(plan: Plan): Plan {
+  const filled = withLoad(scheduled(plan), { senders: 1, sendMax: 1, bodyBytesMax: 30_000 });
+  const faults = [{ kind: "full-disks", atMs: 500, freeBytes: 0, durationMs: 2_500 } as const];
+  return { ...withSmallFiles(filled), faultyMs: 3_000, faults, sleeps: true };
 }
 
 /** The planted bugs of this file. */
@@ -75,6 +82,20 @@ export const SCHEDULE_BUGS: readonly PlantedBug[] = [
     caughtBy: ["overdue-schedules"],
     plan: (plan) => withSetback(plan, 86_400_000),
     seedsMax: 3,
+  },
+  {
+    name: "refused-run-is-never-offered-again",
+    promise: "no scheduled run is pending once the queues have drained",
+    patches: [
+      {
+        file: "replica/src/schedules/run-dispatcher.ts",
+        find: "this.#full.size > 0 && nowMs >= this.#retryFullAtMs",
+        replace: "false",
+      },
+    ],
+    caughtBy: ["pending-runs"],
+    plan: withFullDisks,
+    seedsMax: 6,
   },
   {
     name: "small-setback-repeats-ticks",

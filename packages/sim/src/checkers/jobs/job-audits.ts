@@ -23,6 +23,7 @@ import { limitStalls } from "./limit-stalls.ts";
 import { maximumLength } from "./maximum-length.ts";
 import { ownership } from "./ownership.ts";
 import { partitionedJobs } from "./partitioned-jobs.ts";
+import { pendingRuns } from "./pending-runs.ts";
 import { priorityOrder } from "./priority-order.ts";
 import { results } from "./results.ts";
 import { retriedDeadLetters } from "./retried-dead-letters.ts";
@@ -42,6 +43,7 @@ export const JOB_CHECKS: readonly JobCheck[] = [
   limitStalls,
   priorityOrder,
   scheduleTicks,
+  pendingRuns,
   followUps,
   results,
   ownership,
@@ -97,8 +99,14 @@ export class JobAudits {
     purges.ended({ drained, nodes: [], history });
     violations.push(...purges.violations);
     const queues = jobQueuesOf([...this.#groups.values()], history);
-    const runs = [...this.#groups.values()].flatMap(({ auditor }) => auditor.schedules.runs);
-    const facts = { queues, runs, calls: history.calls(), calm: this.#calm };
+    const registries = [...this.#groups.values()].map(({ auditor }) => auditor.schedules);
+    const facts = {
+      queues,
+      runs: registries.flatMap(({ runs }) => runs),
+      pendingRuns: registries.flatMap(({ pending }) => [...pending.values()]),
+      calls: history.calls(),
+      calm: this.#calm,
+    };
     for (const each of JOB_CHECKS) {
       const list = new ViolationList(each.name, each.promise);
       for (const what of each.check(facts)) list.report(what);

@@ -47,6 +47,8 @@ export interface JobFacts {
   readonly queues: readonly JobQueue[];
   /** The runs of all schedules, in the order of group 0's log. */
   readonly runs: readonly Run[];
+  /** Those of the runs that group 0 had not settled at the end. */
+  readonly pendingRuns: readonly Run[];
   readonly calls: readonly Call[];
   readonly calm: CalmPeriods;
 }

@@ -52,7 +52,6 @@ function isSent({ results }: Run): boolean {
 }
 
 function* checkDecisions(run: Run, queues: readonly JobQueue[]): Iterable<string> {
-  if (([...run.results.values()].at(-1) ?? "moved") === "moved") yield "never reached its queue";
   for (const [number, result] of run.results) {
     const model = queues.find((each) => each.model.jobs.runDecisions.has(number))?.model;
     const decision = model?.jobs.runDecisions.get(number);
