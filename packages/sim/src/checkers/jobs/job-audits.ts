@@ -104,6 +104,7 @@ export class JobAudits {
       queues,
       runs: registries.flatMap(({ runs }) => runs),
       pendingRuns: registries.flatMap(({ pending }) => [...pending.values()]),
+      drained,
       calls: history.calls(),
       calm: this.#calm,
     };

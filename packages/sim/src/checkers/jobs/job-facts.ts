@@ -49,6 +49,8 @@ export interface JobFacts {
   readonly runs: readonly Run[];
   /** Those of the runs that group 0 had not settled at the end. */
   readonly pendingRuns: readonly Run[];
+  /** Whether the cluster finished all its work in time. */
+  readonly drained: boolean;
   readonly calls: readonly Call[];
   readonly calm: CalmPeriods;
 }

@@ -22,7 +22,10 @@ const TICK_PREFIX = "tick-";
 export const scheduleTicks: JobCheck = {
   name: "schedule-ticks",
   promise: "each tick of a schedule sends exactly one message",
-  *check({ queues, runs }) {
+  *check({ queues, runs, pendingRuns, drained }) {
+    // A drained cluster has no runs left, so it has lost those that the model still has.
+    for (const { index, tickMs, key } of drained ? pendingRuns : [])
+      yield `at index ${index}, tick ${tickMs} of ${key} was lost before it reached its queue`;
     /** The last tick that sent a message, for each schedule since its creation. */
     const lastSent = new Map<string, number>();
     for (const run of runs) {
