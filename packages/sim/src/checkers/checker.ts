@@ -60,5 +60,5 @@ export function evidenceOf(observed: string | Evidence): Evidence {
 /** Describes a violation in one line, which begins with its class. */
 export function describeViolation(violation: Violation): string {
   const { checkClass = "safety", promise, checker, what } = violation;
-  return `[${checkClass}] ${promise} (${checker}): ${what}`;
+  return `[${checkClass}] ${promise}, found by ${checker}: ${what}`;
 }

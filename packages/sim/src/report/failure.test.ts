@@ -11,9 +11,12 @@ test("a report names the class of each violation, and no other class displaces a
   const durability = new ViolationList("durability", "nothing is lost");
   durability.report("lost");
   expect(describeViolations([...progress.list, ...durability.list])).toEqual([
-    "  violated: [safety] nothing is lost (durability): lost",
-    "  violated: [convergence] work ends (progress): stuck",
-    ...Array.from({ length: 3 }, () => "  violated: [time bound] work ends (progress): slow"),
+    "  violated: [safety] nothing is lost, found by durability: lost",
+    "  violated: [convergence] work ends, found by progress: stuck",
+    ...Array.from(
+      { length: 3 },
+      () => "  violated: [time bound] work ends, found by progress: slow",
+    ),
     "  and 1 more",
   ]);
 });
