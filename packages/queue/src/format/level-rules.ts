@@ -44,6 +44,8 @@ const RULES = {
   cancelsAnyMessage: { from: 6 },
   /** Cancelling a message frees its deduplication key. */
   cancellationFreesKey: { from: 6 },
+  /** A purge of a standard queue frees the deduplication keys of the messages that it removes. */
+  purgeFreesKeys: { from: 10 },
   /** A queue keeps the results of follow-up messages and moved messages, whose ids come from another queue. */
   reportsForeignIds: { from: 6 },
   /** The queue with the most results loses some at the size limit, instead of the queue that stores a new one. */
@@ -124,6 +126,8 @@ const RULES = {
   batchesCompletions: { from: 8 },
   /** A message that returns from the outbox counts as waiting since it was enqueued, and not since it left. */
   returnKeepsAge: { from: 9 },
+  X
+  keepsCopies: { from: 10 },
 
   // Schedules
   /** Schedules are stored with their queues, so leaving this level starts their handover to group 0. */

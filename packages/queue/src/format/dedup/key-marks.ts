@@ -4,9 +4,10 @@
  * key and later than that record, so it is kept for at least as long.
  *
  * - A *cancelled* mark says that the message was cancelled. Its key still deduplicates.
+ * - A *purged* mark says the same of the messages that a purge has removed from a block of sequence numbers.
  * - A *released* mark hides the record of the key, so that the next send with that key is stored.
  *
- * cancelled-keys.ts explains who writes each mark.
+ * cancelled-keys.ts and purged-keys.ts explain who writes each mark.
  */
 
 import { ByteReader, ByteWriter } from "@kqueuey/base";
@@ -19,7 +20,7 @@ import { decodeOriginals, HAS_OCCUPANTS } from "./originals.ts";
 import { asKeyHash } from "./request-hash.ts";
 
 /** These values are part of the stored hashes, so they must never change. */
-const SEEDS = { cancelled: 0x6c63_6e63, released: 0x736c_6572 } as const;
+const SEEDS = { cancelled: 0x6c63_6e63, released: 0x736c_6572, purged: 0x6772_7570 } as const;
 const HIGH = 0x1_0000_0000;
 
 /** Returns the request id hash of a mark. Each mixing step is reversible, so different ids have different hashes. */

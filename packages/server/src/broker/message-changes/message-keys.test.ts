@@ -1,4 +1,4 @@
-/** Tests deduplication keys together with cancellation and follow-up messages. */
+/** Tests deduplication keys together with cancellation, purges and follow-up messages. */
 import { describe, expect, test } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
 import { context, message } from "../../../test/partition-bench.ts";
@@ -114,4 +114,56 @@ test("FIFO messages without a key are all stored, but only once if their call is
   const same = message("a", { groupId: "g", isKeyOptional: true });
   for (const call of ["1", "1", "2"]) await bench.send("q.fifo", [same, same], call);
   expect(await bench.texts("q.fifo")).toHaveLength(4);
+});
+
+describe.each([
+  ["a standard queue", {}, {}],
+  ["a partitioned queue", { partitions: 3 }, {}],
+  ["slots of a partitioned queue", { partitions: 3 }, { hasSlots: true }],
+])("a purge of %s", (_, attributes, { hasSlots }: { hasSlots?: boolean }) => {
+  const keyed = (body: string, key: string) =>
+    message(body, { deduplicationId: key, ...(hasSlots && { job: { slot: key } }) });
+  const purge = (bench: JobBench) => bench.run((broker) => broker.purgeQueue(context(), "q"));
+
+  test("frees its keys for a new call, but not for a retry of their own send", async () => {
+    const bench = new JobBench();
+    await bench.create("q", attributes);
+    const keys = ["a", "b", "c", "d"];
+    for (const body of ["wrong", "still wrong"]) {
+      const batch = keys.map((key) => keyed(body, key));
+      await bench.send("q", batch, body);
+      expect(await bench.peek("q")).toHaveLength(keys.length);
+      await purge(bench);
+      await bench.send("q", batch, body);
+      expect(await bench.peek("q")).toEqual([]);
+    }
+    bench.failOver("q");
+    for (const body of ["right", "duplicate"]) await bench.send("q", [keyed(body, "a")]);
+    expect(await bench.texts("q")).toEqual(["right"]);
+  });
+
+  test("keeps the key of a job that has finished, even if it was sent after a purged one", async () => {
+    const bench = new JobBench();
+    await bench.create("q", attributes);
+    await bench.send("q", [message("late", { deduplicationId: "purged", delayMs: 60_000 })]);
+    await bench.send("q", [keyed("first", "finished")]);
+    const { receiptHandle } = await bench.receiveOne("q");
+    await bench.run((broker) => broker.tombstone(context(), "q", [receiptHandle]));
+    await purge(bench);
+    await bench.send("q", [keyed("repeat", "finished"), keyed("again", "purged")]);
+    expect(await bench.texts("q")).toEqual(["again"]);
+  });
+
+  test.each([0, 130_000])("frees keys although another purge follows after %i ms", async (ms) => {
+    const bench = new JobBench();
+    await bench.create("q", attributes);
+    const keys = ["a", "b", "c"];
+    for (const key of keys) {
+      await bench.send("q", [keyed("wrong", key)]);
+      await purge(bench);
+      bench.cluster.advance(ms);
+    }
+    for (const key of keys) await bench.send("q", [keyed(key, key)]);
+    expect((await bench.texts("q")).toSorted()).toEqual(keys);
+  });
 });
