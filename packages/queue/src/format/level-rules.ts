@@ -126,7 +126,7 @@ const RULES = {
   batchesCompletions: { from: 8 },
   /** A message that returns from the outbox counts as waiting since it was enqueued, and not since it left. */
   returnKeepsAge: { from: 9 },
-  X
+  /** A subscription can keep its copies, and its dead letters can use a managed queue and be of any size. */
   keepsCopies: { from: 10 },
 
   // Schedules
