@@ -9,6 +9,9 @@ import {
   type ScalarValues,
 } from "./attribute-lists.ts";
 
+/** The default burst is the number of deliveries that the rate allows in this time. */
+const BURST_MS = 50;
+
 /** A retry policy. An `initialMs` of 0 removes the policy. A `maxMs` or `factor` of 0 selects the default. */
 export interface RetryFields {
   readonly initialMs: number;
@@ -100,12 +103,15 @@ export function retryWithDefaults(retry: RetryFields): Record<keyof RetryFields,
   };
 }
 
-/** Fills in the parts of a rate that are not set: a period of one second, and a burst of one second's worth. */
+/**
+ * Fills in the parts of a rate that are not set: a period of one second, and a burst of a twentieth of a second's
+ * worth. A burst of 1 would lower a high rate, because a worker cannot ask for each token in time.
+ */
 export function rateWithDefaults(rate: RateFields): Record<keyof RateFields, number> {
   const { count, perMs: givenPerMs = 0, burst = 0 } = rate;
   const perMs = givenPerMs === 0 ? 1_000 : givenPerMs;
-  const perSecond = Math.floor((count * 1_000) / perMs);
-  return { count, perMs, burst: burst === 0 ? Math.max(1, perSecond) : burst };
+  const defaultBurst = Math.max(1, Math.floor((count * BURST_MS) / perMs));
+  return { count, perMs, burst: burst === 0 ? defaultBurst : burst };
 }
 
 /** Fills in the defaults of valid job attributes, and leaves out the attributes that are off. */

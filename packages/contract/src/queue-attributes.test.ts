@@ -45,7 +45,7 @@ test("the refusal of a feature gives the reason and the alternative", () => {
 });
 
 test("job attributes with the same effect do not differ", () => {
-  const current = { jobs: { limit: { inFlight: 0, rate: { count: 5, perMs: 1_000, burst: 5 } } } };
+  const current = { jobs: { limit: { inFlight: 0, rate: { count: 5, perMs: 1_000, burst: 1 } } } };
   const jobs = { limit: { rate: { count: 5 } }, retry: { initialMs: 0 }, maxMessages: 0 };
   expect(differingAttributes(current, { jobs, deadLetter: null })).toEqual([]);
 });

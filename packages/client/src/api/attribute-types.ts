@@ -163,6 +163,6 @@ export interface Rate {
   readonly count: number;
   /** The period, from 1 to 86,400,000 ms. Default: 1,000. */
   readonly perMs?: number | undefined;
-  /** How many deliveries may start at once after an idle period. Default: one second's worth, and at least 1. */
+  /** How many deliveries may start at once after an idle period. Default: the rate's share of 50 ms, or 1. */
   readonly burst?: number | undefined;
 }

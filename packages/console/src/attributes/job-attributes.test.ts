@@ -13,7 +13,7 @@ const LIMITED = create(DescribeQueueResponseSchema, {
   attributes: {
     jobs: {
       retry: { initialMs: 1_500, maxMs: 86_400_000, factor: 1.25, jitterPercent: 0 },
-      limit: { inFlight: 1_000, rate: { count: 100, perMs: 1_000, burst: 100 } },
+      limit: { inFlight: 1_000, rate: { count: 100, perMs: 1_000, burst: 5 } },
       groupLimit: { rate: { count: 5, perMs: 90_000, burst: 2_000 } },
       groupOverrides: {
         groups: { vip: {}, "a=b": { inFlight: 2, rate: { count: 1, perMs: 250, burst: 9 } } },

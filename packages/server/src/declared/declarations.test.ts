@@ -50,7 +50,7 @@ describe("a valid file", () => {
       deadLetter: { queue: "failed", maximumReceives: 5 },
       jobs: {
         retry: { initialMs: 10_000, maxMs: 3_600_000, factor: 1.5, jitterPercent: 20 },
-        limit: { inFlight: 5, rate: { count: 600, perMs: 60_000, burst: 10 } },
+        limit: { inFlight: 5, rate: { count: 600, perMs: 60_000, burst: 1 } },
         groupOverrides: { big: { rate: { count: 5, perMs: 1_000, burst: 1 } }, internal: {} },
         maxMessages: 100,
         strictPriority: true,
@@ -112,7 +112,7 @@ describe("a valid file", () => {
     groupLimit: { rate: 5/s, burst: 1, inFlight: 2 }
     groupOverrides: { a: { rate: 50/s }, b: { inFlight: off }, c: off, d: {} }`);
     expect(effectiveJobAttributes(queue?.attributes.jobs).groupOverrides).toEqual({
-      a: { inFlight: 2, rate: { count: 50, perMs: 1_000, burst: 50 } },
+      a: { inFlight: 2, rate: { count: 50, perMs: 1_000, burst: 2 } },
       b: { rate: { count: 5, perMs: 1_000, burst: 1 } },
       c: {},
       d: {},

@@ -34,7 +34,7 @@ test("apply creates a dead-letter queue before its source, and a second run writ
     out: `created queue failed
 created queue orders
   dead-letter queue: failed after 3
-  limit: 10/s, burst 10
+  limit: 10/s, burst 1
 created schedule nightly of queue orders
   timing: 0 3 * * * (UTC)
   missed runs: once
@@ -54,7 +54,7 @@ test("a dry run prints the changes that apply then makes, and makes none itself"
   const changed = FILE.replace("{ rate: 10/s }", "off\n    delay: 5s").replace("0 3", "0 4");
   expect((await apply(changed, "--dry-run")).out).toBe(`would update queue orders
   delay: 0s -> 5s
-  limit: 10/s, burst 10 -> none
+  limit: 10/s, burst 1 -> none
 would update schedule nightly of queue orders
   timing: 0 3 * * * (UTC) -> 0 4 * * * (UTC)
 dry run: 0 to create, 2 to update, 1 unchanged

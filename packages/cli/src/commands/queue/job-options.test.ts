@@ -57,14 +57,14 @@ test("an option changes one part of a limit or retry policy and keeps the others
   expect(await set("--burst 7")).toMatchObject({ limit: { rate: { count: 600, burst: 7 } } });
   expect(await set("--rate 2/s")).toHaveProperty("limit", {
     inFlight: 9,
-    rate: { count: 2, perMs: 1_000, burst: 2 },
+    rate: { count: 2, perMs: 1_000, burst: 1 },
   });
   expect(await set("--rate off")).toHaveProperty("limit", { inFlight: 9 });
 });
 
 test("an override starts from the group limit, and is changed or removed without touching the others", async () => {
   const { set } = await setUpQueue("--group-in-flight 2");
-  const big = { inFlight: 2, rate: { count: 50, perMs: 1_000, burst: 50 } };
+  const big = { inFlight: 2, rate: { count: 50, perMs: 1_000, burst: 2 } };
   await set("--for-group big --group-rate 50/s");
   const exempted = await set("--for-group free --group-in-flight off");
   expect(exempted).toHaveProperty("groupLimit", { inFlight: 2 });

@@ -39,7 +39,7 @@ describe("the validation of job attributes", () => {
     expect(checkJobAttributes({ retry: { initialMs: 1 }, limit: { rate: { count: 10 } } })).toEqual(
       {
         retry: { initialMs: 1, maxMs: 3_600_000, factorPercent: 200, jitterPercent: 20 },
-        limit: { inFlight: 0, rate: { count: 10, perMs: 1_000, burst: 10 } },
+        limit: { inFlight: 0, rate: { count: 10, perMs: 1_000, burst: 1 } },
       },
     );
     const slow = {
@@ -108,7 +108,7 @@ describe("the job attributes of a queue", () => {
     const bench = new JobBench();
     await bench.create("q", { jobs: ALL });
     const reversed = groupsOf(Object.entries(ALL.groupOverrides?.groups ?? {}).toReversed());
-    const explicit = { groupLimit: { rate: { count: 10, perMs: 1_000, burst: 10 } } };
+    const explicit = { groupLimit: { rate: { count: 10, perMs: 1_000, burst: 1 } } };
     for (const jobs of [ALL, { groupOverrides: reversed }, explicit, {}])
       await bench.create("q", { jobs });
     const different: readonly JobFields[] = [
@@ -171,4 +171,15 @@ describe("the job attributes of a queue", () => {
       "FIFO queues do not support priorities",
     );
   });
+});
+
+test("a queue with the default burst of an earlier release equals a request without a burst", async () => {
+  const bench = new JobBench({ nodes: 1 });
+  const limitOf = (count: number, burst?: number) => ({
+    jobs: { limit: { rate: { count, burst } } },
+  });
+  await bench.create("q", limitOf(100, 100));
+  await bench.create("q", limitOf(100));
+  for (const other of [limitOf(100, 7), limitOf(200)])
+    await expect(bench.create("q", other)).rejects.toMatchObject({ code: "QUEUE_EXISTS" });
 });

@@ -1,10 +1,13 @@
 /** Converts job attributes from the state machine's form to the shape of their protobuf message. */
 import {
+  type AttributeName,
+  differingAttributes,
   JOB_SCALARS,
   type JobScalar,
   mapScalars,
   type OptionalScalars,
   type RetryFields,
+  rateWithDefaults,
 } from "@kqueuey/contract";
 import type { JobAttributes, Limit } from "@kqueuey/queue";
 
@@ -35,4 +38,36 @@ export function fromStored(
     },
     ...mapScalars(JOB_SCALARS, ({ name }) => stored[name]),
   };
+}
+
+/**
+ * Returns the job attributes of a request to create a queue that differ from those of the existing queue. A queue that
+ * an earlier release has created keeps its default burst of one second's worth, and still equals the same request.
+ */
+export function differingJobAttributes(
+  current: Parameters<typeof differingAttributes>[0] & {
+    readonly jobs?: DescribedJobAttributes | undefined;
+  },
+  wanted: JobAttributes | undefined,
+): readonly AttributeName[] {
+  const { limit, groupLimit, groupOverrides } = current.jobs ?? {};
+  const groups = Object.entries(groupOverrides?.groups ?? {}).map(
+    ([group, each]) => [group, withDefaultBurst(each)] as const,
+  );
+  const jobs = {
+    ...current.jobs,
+    limit: limit && withDefaultBurst(limit),
+    groupLimit: groupLimit && withDefaultBurst(groupLimit),
+    groupOverrides: groupOverrides && { groups: Object.fromEntries(groups) },
+  };
+  const request = { jobs: fromStored(wanted) };
+  const differing = differingAttributes({ ...current, jobs }, request);
+  return differingAttributes(current, request).filter((name) => differing.includes(name));
+}
+
+function withDefaultBurst(limit: Limit): Limit {
+  const { rate } = limit;
+  if (rate === undefined || rate.burst !== Math.floor((rate.count * 1_000) / rate.perMs))
+    return limit;
+  return { ...limit, rate: rateWithDefaults({ ...rate, burst: 0 }) };
 }

@@ -2,7 +2,7 @@
 
 import { differingAttributes } from "@kqueuey/contract";
 import type { QueueAttributeChanges, QueueView } from "@kqueuey/queue";
-import { fromStored } from "../attributes/stored-attributes.ts";
+import { differingJobAttributes, fromStored } from "../attributes/stored-attributes.ts";
 
 /** Returns the first attribute whose requested value differs from the queue's, or undefined if all match. */
 export function differingAttribute(
@@ -22,6 +22,6 @@ export function differingAttribute(
     ...differingAttributes(current, { fifo, fairness }),
     ...differingAttributes(current, { ...scalars, deadLetter: target }),
     ...[...requested.extra].filter(([key, text]) => extra.get(key) !== text).map(([key]) => key),
-    ...differingAttributes(current, { jobs: fromStored(jobs) }).map((name) => `jobs.${name}`),
+    ...differingJobAttributes(current, jobs).map((name) => `jobs.${name}`),
   ][0];
 }

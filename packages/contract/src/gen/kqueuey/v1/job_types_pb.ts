@@ -145,7 +145,7 @@ export type Rate = Message<"kqueuey.v1.Rate"> & {
 
   /**
    * How many deliveries may start at once after an idle period: 1 to 1,000,000, and at most a year's worth. Defaults to
-   * one second's worth if 0.
+   * a twentieth of a second's worth, and at least 1, if 0.
    */
   burst: number;
 };

@@ -232,7 +232,7 @@ describe.each<[string, (action: string, input: Input) => Promise<SqsReply>]>([
     expect(await attributes(sqs, "jobs", "All", ...names)).toMatchObject({
       VisibilityTimeout: "30",
       "KQueuey.RetryPolicy": '{"initialMs":500,"maxMs":3600000,"factor":2,"jitterPercent":20}',
-      "KQueuey.Limit": '{"rate":{"count":10,"perMs":1000,"burst":10}}',
+      "KQueuey.Limit": '{"rate":{"count":10,"perMs":1000,"burst":1}}',
       "KQueuey.GroupLimit": '{"inFlight":1}',
       "KQueuey.GroupOverrides": '{"a":{},"b":{"inFlight":3}}',
       "KQueuey.MaxMessages": "7",

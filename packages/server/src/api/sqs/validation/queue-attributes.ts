@@ -1,6 +1,5 @@
 /** Converts between SQS queue attributes (a map of strings) and the broker's attributes, and validates them. */
 import {
-  differingAttributes,
   KQueueyError,
   PARTITIONS_ATTRIBUTE,
   QUEUE_ATTRIBUTES,
@@ -10,7 +9,7 @@ import { parsePolicy } from "../../../auth/policy/policy-document.ts";
 import { isAccessPolicy, normalizePolicy } from "../../../auth/policy/policy-validation.ts";
 import { checkJobAttributes } from "../../../broker/attributes/job-attributes.ts";
 import { allowsSource } from "../../../broker/attributes/redrive-allow-policy.ts";
-import { fromStored } from "../../../broker/attributes/stored-attributes.ts";
+import { differingJobAttributes } from "../../../broker/attributes/stored-attributes.ts";
 import {
   OMIT_COUNTS,
   type QueueAttributeChanges,
@@ -338,9 +337,9 @@ export function differingAttribute(
   identity: SqsIdentity,
 ): string | undefined {
   const { attributes, extra } = wanted.changes;
-  const jobs = fromStored(checkJobAttributes(attributes.jobs ?? {}));
+  const jobs = checkJobAttributes(attributes.jobs ?? {});
   const differingJobs = new Set(
-    differingAttributes(queue.attributes, { jobs }).map((name) => QUEUE_ATTRIBUTES[name].sqs),
+    differingJobAttributes(queue.attributes, jobs).map((name) => QUEUE_ATTRIBUTES[name].sqs),
   );
   // The other attributes are compared as SQS shows them, which is in whole seconds.
   const requested: QueueDescription = {
