@@ -2,7 +2,6 @@
 import { errorMessage, type KQueueyError } from "@kqueuey/contract";
 import type { NodeEngine, NodeReport } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
-import { hasReached } from "../broker/calls/call-engine.ts";
 import { runningMoveSources } from "../broker/inspect/queue-stats.ts";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import { missingAuthError } from "../config/auth-choice.ts";
@@ -75,7 +74,6 @@ export class NodeAccess {
       keys,
       fileKeys,
       host,
-      hasSupportKeys: () => hasReached(deps.engine, "hasSupportKeys"),
     });
     this.#isCaughtUp = createCatchUpCheck(deps.engine, host.monotonicMs);
     this.#isSecured = cacheUntilChanged(changes, () => settings.get(SECURED_SETTING) !== undefined);

@@ -22,7 +22,6 @@ function setUp() {
     settings,
     keys,
     fileKeys: new Map(),
-    hasSupportKeys: () => true,
     host: { ...nodeHost, wallMs: () => wallTime(1_000) },
   });
   const handler = createAccessHandler(admin, { auth: "all", identify: () => "ops" });

@@ -40,7 +40,7 @@ function keysAt({ host }: MemoryCluster, { settings }: MemoryNode): PlainHandler
     sealingKeys: [SEALING_KEY],
     onUndecryptable: () => undefined,
   });
-  const deps = { settings, keys, fileKeys: new Map(), hasSupportKeys: () => true, host };
+  const deps = { settings, keys, fileKeys: new Map(), host };
   return createAccessHandler(new KeyAdmin(deps), { auth: "all", identify: () => "ops" });
 }
 

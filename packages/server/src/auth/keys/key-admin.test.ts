@@ -17,7 +17,6 @@ const NEXT_KEY = new SealingKey("the operator's next sealing key, from today");
 function setUp(
   sealingKeys: readonly SealingKey[] = [],
   settings: ClusterSettings = memorySettings(),
-  level = 9,
 ) {
   const time = { nowMs: 1_000 };
   const undecryptable: string[] = [];
@@ -32,7 +31,6 @@ function setUp(
     settings,
     keys,
     fileKeys,
-    hasSupportKeys: () => level >= 9,
     host: { ...nodeHost, wallMs: () => wallTime(time.nowMs) },
   });
   const accepts = (id: string, secret: string): boolean =>
@@ -330,13 +328,3 @@ test.each([0, -1, 0.5, Number.NaN, 3_650 * 86_400_000 + 1])(
     );
   },
 );
-
-test("the right inspect and an expiry are refused below feature level 9", async () => {
-  const { admin } = setUp([], memorySettings(), 8);
-  const { allow } = await admin.create("shop", ["send"], "ops");
-  await expect(admin.create("support", ["inspect:q"], "ops")).rejects.toThrow("level 9");
-  await expect(admin.setRights("shop", ["inspect"])).rejects.toThrow("level 9");
-  await expect(admin.createExpiring("support", { ...SUPPORT, allow }, 1)).rejects.toThrow(
-    "level 9",
-  );
-});
