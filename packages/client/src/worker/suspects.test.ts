@@ -68,7 +68,7 @@ test("jobs that have crashed twice run together if they have further attempts", 
   expect(worker.stats().completed).toBe(10);
 });
 
-test("a waiting suspect lets no further job that has crashed twice start, but other jobs start", async () => {
+test("a suspect waits for the running turns, and delays no job meanwhile", async () => {
   const { kq, client, queue } = await startJobCluster({ attempts: 3, retry: RETRY });
   const other = client.queue("other");
   await crashTwice(kq, queue, 1);
@@ -82,22 +82,8 @@ test("a waiting suspect lets no further job that has crashed twice start, but ot
   queue.work(run);
   await other.send("new");
   await kq.until(() => worker.stats().completed === 9, "10m");
-  expect(starts.slice(3, 5)).toEqual(["other new", "q crashed"]);
-});
-
-test("jobs that have crashed twice start again after another process has taken the waiting suspect", async () => {
-  const { kq, client, queue } = await startJobCluster({ attempts: 3, retry: RETRY });
-  const other = client.queue("other");
-  await crashTwice(kq, queue, 1);
-  await crashTwice(kq, other, 2);
-  const worker = other.work(() => sleep(kq, 5_000), { concurrency: 1 });
-  await kq.until(() => worker.stats().running === 1);
-  const first = queue.work(noop);
-  await kq.advance("4s");
-  first.pause();
-  const second = startProcess(kq).client.queue("q").work(noop, { onError: noop });
-  await kq.until(() => worker.stats().completed === 2, "30s");
-  expect([first.stats().completed, second.stats().completed]).toEqual([0, 1]);
+  expect(starts).not.toContain("q crashed");
+  await kq.until(() => starts.includes("q crashed"), "10m");
 });
 
 test("waiting suspects leave most of a rate limit to other jobs", async () => {

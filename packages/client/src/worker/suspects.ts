@@ -7,7 +7,7 @@
  * All other jobs need no turn. Within one process:
  *
  * - An exclusive turn overlaps with no other turn.
- * - No shared turn starts while a suspect is waiting, so that the suspect cannot starve.
+ * - A waiting suspect delays no shared turn, because short jobs would otherwise wait for an unrelated long one.
  * - A turn lasts until the job's acknowledgement is confirmed, because the next job may kill the process at once.
  * - A job waits for its turn in the queue, where it occupies no handler and where another process can take it.
  *
@@ -60,7 +60,6 @@ interface Holder {
 }
 
 interface WaitingJob {
-  readonly turn: RequestedTurn;
   /** When the job was first postponed, and when it is forgotten. */
   readonly sinceMs: number;
   readonly untilMs: number;
@@ -85,7 +84,7 @@ class Turns {
     if (this.#mustWait(turn)) delayMs = this.#delayMs(nowMs - this.#startedMs, worker);
     else if (turn === "staggered") delayMs = this.#staggerMs(nowMs, sinceMs, worker);
     if (delayMs > 0) {
-      this.#waiting.set(message.id, { turn, sinceMs, untilMs: nowMs + delayMs + LATE_MS });
+      this.#waiting.set(message.id, { sinceMs, untilMs: nowMs + delayMs + LATE_MS });
       return delayMs;
     }
     if (this.#holders.size === 0) this.#startedMs = nowMs;
@@ -101,9 +100,7 @@ class Turns {
   }
 
   #mustWait(turn: RequestedTurn): boolean {
-    if (turn === "exclusive") return this.#holders.size > 0;
-    if (this.#isExclusive && this.#holders.size > 0) return true;
-    return [...this.#waiting.values()].some((other) => other.turn === "exclusive");
+    return this.#holders.size > 0 && (turn === "exclusive" || this.#isExclusive);
   }
 
   /** Returns how long a staggered turn must wait for the youngest of the other turns, or 0. */
