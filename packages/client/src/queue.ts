@@ -339,8 +339,8 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
   }
 
   /**
-   * Flushes pending requests. Also releases the messages that `messages()` loops prefetched, that cancelled polls
-   * received, or whose handlers have outlasted their worker.
+   * Flushes pending requests. Also releases the messages that `messages()` loops prefetched, or that cancelled
+   * polls received.
    */
   async drain(): Promise<void> {
     for (const owner of this.#deps.leaseOwners) owner.shutDown();

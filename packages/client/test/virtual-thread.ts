@@ -57,7 +57,6 @@ export function withVirtualThread(direct: Transport): VirtualThread {
   };
   const host: ThreadHost = {
     sharedMs: nowMs,
-    observeErrors: () => () => Number.POSITIVE_INFINITY,
     start,
     schedule: (ms, run) => {
       counts.heartbeats += 1;

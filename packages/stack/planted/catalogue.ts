@@ -39,8 +39,8 @@ export const STACK_BUGS: readonly StackBug[] = [
   }),
   bug("skipped-job-uses-an-attempt", "attempts", {
     file: "client/src/leases/job-ending.ts",
-    find: '"releaseCrashed" : "releaseUncounted";',
-    replace: '"releaseCrashed" : "releaseCounted";',
+    find: 'interruptionOf(shutdown) : "releaseUncounted";',
+    replace: 'interruptionOf(shutdown) : "releaseCrashed";',
     tuning: { features: ["history", "fifo", "failures"], workers: ["batch"] },
   }),
   bug("retried-send-has-a-new-request-id", "ends-once", {

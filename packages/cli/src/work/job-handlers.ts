@@ -90,7 +90,8 @@ export class JobHandlers {
       this.#deps.monitor.recordJobRan();
     } catch (thrown) {
       const error = this.#recordError(thrown, batch.signal);
-      if (error instanceof Postpone || batch.signal.aborted || messages.length === 1) throw error;
+      const isCutShort = batch.signal.aborted || error === this.#deps.stopping.reason;
+      if (error instanceof Postpone || isCutShort || messages.length === 1) throw error;
       const nowMs = this.#deps.nowMs();
       if (nowMs - this.#splitLoggedMs >= SPLIT_LOG_INTERVAL_MS) {
         this.#splitLoggedMs = nowMs;
@@ -107,14 +108,16 @@ export class JobHandlers {
   /** Tells the outage monitor about an application's error, and returns the error for the worker. */
   #recordError(error: unknown, signal: AbortSignal): unknown {
     const { monitor, stopping, forced } = this.#deps;
-    if (error instanceof Unavailable) monitor.recordUnavailable(error.message);
-    else if (forced.aborted || (stopping.aborted && signal.aborted))
-      monitor.recordUnavailable("the worker is stopping");
-    else {
-      if (error instanceof JobFailure) monitor.recordJobRan();
-      return error;
+    const isUnavailable = error instanceof Unavailable;
+    // The worker recognises the reason of its own signal, and returns the job as interrupted.
+    if (stopping.aborted && (isUnavailable || forced.aborted || signal.aborted))
+      return stopping.reason;
+    if (isUnavailable) {
+      monitor.recordUnavailable(error.message);
+      return new Postpone({ delayMs: 0 });
     }
-    return new Postpone({ delayMs: 0 });
+    if (error instanceof JobFailure) monitor.recordJobRan();
+    return error;
   }
 
   /** An invalid follow-up message fails only its own job. */

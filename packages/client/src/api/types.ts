@@ -304,7 +304,8 @@ export interface RetryDelays extends Partial<RetryPolicy> {
 export interface WorkerHandle extends AsyncDisposable {
   /**
    * Stops the worker gracefully: it stops receiving, releases prefetched messages and waits for running handlers.
-   * Resolves when that is done, and at the latest after `stopTimeoutMs`.
+   * Resolves when that is done, and at the latest after `stopTimeoutMs`. A job that this cuts short uses no attempt, up
+   * to ten times. If the acknowledgements of finished jobs remain unconfirmed, `onError` gets one `OUTCOME_UNKNOWN`.
    */
   stop(): Promise<void>;
   /**

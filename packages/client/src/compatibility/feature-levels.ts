@@ -34,6 +34,8 @@ const FIRST_LEVELS = {
   expiringKeys: 9,
   /** A worker sends no reports. */
   workerReports: 9,
+  /** A stopping worker returns jobs without a limit, and only a last attempt that outlasts it is not counted. */
+  interruptions: 10,
 } as const;
 
 type Feature = keyof typeof FIRST_LEVELS;

@@ -44,15 +44,11 @@ export interface Leased {
   readonly grant?: Grant | undefined;
 }
 
-/** Why a process exits: soon after an uncaught exception, with another failing exit code, or on purpose. */
-export type ExitCause = "exception" | "failure" | "success";
-
-/** What an exiting process needs to know about a worker's shutdown. */
+/** What the release of a job depends on in its worker's shutdown. */
 export interface WorkerShutdown {
-  /** Whether the exit is a part of a graceful shutdown. Any other exit is a crash. */
-  isGracefulExit(cause: ExitCause): boolean;
-  /** Returns the delay with which a running job is released. */
-  exitDelayMs(message: Leased): number;
+  readonly hasBegun: boolean;
+  /** Whether the cluster counted interruptions when the shutdown began. */
+  readonly countsInterruptions: boolean;
 }
 
 /** When the leases of a batch are renewed, and the callbacks for their changes. */

@@ -104,16 +104,19 @@ function writeRequest(
         ...head,
         worker,
         report: report && { ...report, uptimeMs: BigInt(report.uptimeMs) },
-        entries: entries.map(({ receipt, ms, progress, keepsDeadline, isClaim = false, job }) => ({
-          receiptHandle: handleOf(receipt),
-          progress,
-          claim: isClaim,
-          runningMs:
-            report && job?.isStarted
-              ? Math.min(UINT32_MAX, elapsedMs(job.startedMs, nowMs))
-              : undefined,
-          ...(keepsDeadline ? { keepDeadline: true } : { visibilityTimeoutMs: Math.trunc(ms) }),
-        })),
+        entries: entries.map(
+          ({ receipt, ms, progress, keepsDeadline, isClaim = false, isStopping = false, job }) => ({
+            receiptHandle: handleOf(receipt),
+            progress,
+            claim: isClaim,
+            stopping: isStopping,
+            runningMs:
+              report && job?.isStarted
+                ? Math.min(UINT32_MAX, elapsedMs(job.startedMs, nowMs))
+                : undefined,
+            ...(keepsDeadline ? { keepDeadline: true } : { visibilityTimeoutMs: Math.trunc(ms) }),
+          }),
+        ),
       });
       writer.raw(toBinary(ExtendRequestSchema, request));
       return;
@@ -148,6 +151,7 @@ export function releaseEntryOf(
     holdGroupMs: Math.ceil(operation.holdGroupMs ?? 0),
     batchCap: operation.batchCap ?? 0,
     crashed: operation.hasCrashed ?? false,
+    interrupted: operation.isInterrupted ?? false,
   };
 }
 

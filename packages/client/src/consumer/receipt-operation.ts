@@ -44,6 +44,10 @@ export interface ReceiptOperation {
   readonly keepsDeadline?: true | undefined;
   /** For an extension: claims a provisional last attempt. */
   readonly isClaim?: true | undefined;
+  /** For an extension that keeps the deadline: the expiry of the lease will be an interruption. */
+  readonly isStopping?: true | undefined;
+  /** For a release: a shutdown has cut the job short. The other arguments apply only if that counts as a crash. */
+  readonly isInterrupted?: true | undefined;
   /** For a release: the process is exiting, and the message may be the cause. */
   readonly hasCrashed?: boolean | undefined;
 }

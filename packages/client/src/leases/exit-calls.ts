@@ -3,23 +3,22 @@
  *
  * - A job that has not started is returned without counting its delivery.
  * - A job that has ended gets the acknowledgement, completion or release that was still unconfirmed.
- * - A running job is released as job-ending.ts decides. An exit counts as a crash unless the worker was stopping
- *   gracefully.
+ * - A running job is released as interrupted if its worker was stopping, and otherwise as crashed.
  */
 import { encodeCompleteRequest, WireWriter } from "@kqueuey/contract";
-import type { ExitCause, Leased } from "../consumer/lease-batch.ts";
+import type { Leased } from "../consumer/lease-batch.ts";
 import { releaseEntryOf } from "../consumer/receipt-call.ts";
 import { BATCH_MAX, groupOf } from "../consumer/receipt-groups.ts";
 import type { LeaseEnding } from "../consumer/receipt-operation.ts";
-import { actionFor, isRelease, requestFor } from "./job-ending.ts";
+import { releaseAtExit, requestFor } from "./job-ending.ts";
 import type { ExitCall } from "./thread-messages.ts";
 
 /** Returns the calls that end the leases. */
-export function exitCallsOf(messages: readonly Leased[], cause: ExitCause): ExitCall[] {
+export function exitCallsOf(messages: readonly Leased[]): ExitCall[] {
   const isCompleting = ({ completion, ending }: Leased): boolean =>
     completion !== undefined && ending === undefined;
   const others = messages.filter((message) => !isCompleting(message));
-  return [...receiptCallsOf(others, cause), ...completionsOf(messages.filter(isCompleting))];
+  return [...receiptCallsOf(others), ...completionsOf(messages.filter(isCompleting))];
 }
 
 function completionsOf(messages: readonly Leased[]): ExitCall[] {
@@ -34,12 +33,12 @@ function completionsOf(messages: readonly Leased[]): ExitCall[] {
 }
 
 /** Each call has one action for one Raft group. */
-function receiptCallsOf(messages: readonly Leased[], cause: ExitCause): ExitCall[] {
+function receiptCallsOf(messages: readonly Leased[]): ExitCall[] {
   const calls: { queue: string; action: LeaseEnding["action"]; endings: LeaseEnding[] }[] = [];
   const open = new Map<string, LeaseEnding[]>();
   for (const message of messages) {
     const { queue } = message;
-    const ending = message.ending ?? endingOf(message, cause);
+    const ending = message.ending ?? requestFor(releaseAtExit(message), message);
     const key = `${queue} ${groupOf(ending.receipt)} ${ending.action}`;
     const endings = open.get(key) ?? [];
     if (endings.push(ending) === 1) calls.push({ queue, action: ending.action, endings });
@@ -58,20 +57,6 @@ function receiptCallsOf(messages: readonly Leased[], cause: ExitCause): ExitCall
       request: { ...head, notBegun, entries: entries.map(withoutDefaults) },
     };
   });
-}
-
-function endingOf(message: Leased, cause: ExitCause): LeaseEnding {
-  const { batch, isStarted, isLastAttempt } = message;
-  const shutdown = batch?.policy.shutdown?.();
-  // A request of the handler itself may not have been sent, so the message does not count as settled.
-  const job = {
-    abortCause: undefined,
-    hasTakenSignal: false,
-    message: { settled: false, isLastAttempt },
-  };
-  const action = actionFor("running", job, shutdown?.isGracefulExit(cause) !== true);
-  if (!isStarted || !isRelease(action)) return requestFor("releaseUncounted", message, 0);
-  return requestFor(action, message, shutdown?.exitDelayMs(message) ?? 0);
 }
 
 /** A node of an earlier release may reject a JSON field that it does not know, even with its default value. */

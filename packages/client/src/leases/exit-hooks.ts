@@ -6,31 +6,8 @@
  * observe, and they ignore an error that the application handles, because the process then keeps running.
  */
 import { isMainThread } from "node:worker_threads";
-import type { ExitCause } from "../consumer/lease-batch.ts";
-import { latestRejectionMs, setRejectionObserver } from "./rejection-observer.ts";
-
-/** A shutdown or an exit that begins this soon after an error is taken to be its consequence. */
-export const CRASH_WINDOW_MS = 1_000;
-/** An application may handle an uncaught exception by shutting down, which takes up to this long. */
-const EXCEPTION_AGE_MS_MAX = 60_000;
-/** A process that ends because of a signal conventionally adds the signal's number to this exit code. */
-const SIGNAL_EXIT_CODE = 128;
 
 const hooks = new Set<() => void>();
-let exceptionMs = Number.NEGATIVE_INFINITY;
-
-/** Returns the cause of the exit that is in progress. */
-export function exitCause(): ExitCause {
-  const code = Number(process.exitCode ?? 0);
-  const cause = code === 0 || code > SIGNAL_EXIT_CODE ? "success" : "failure";
-  const ageMaxMs = cause === "success" ? CRASH_WINDOW_MS : EXCEPTION_AGE_MS_MAX;
-  return performance.now() - exceptionMs < ageMaxMs ? "exception" : cause;
-}
-
-/** Returns the age of the latest uncaught exception or unhandled rejection. They are observed while a hook exists. */
-export function errorAgeMs(): number {
-  return performance.now() - Math.max(exceptionMs, latestRejectionMs());
-}
 
 /** Registers a synchronous callback, which runs at most once. */
 export function addExitHook(hook: () => void): void {
@@ -46,18 +23,12 @@ export function removeExitHook(hook: () => void): void {
 function setListeners(change: "on" | "off"): void {
   const emitter: NodeJS.EventEmitter = process;
   emitter[change]("exit", runHooks);
-  emitter[change]("uncaughtExceptionMonitor", recordException);
-  setRejectionObserver(change);
   const scope = denoScope();
   if (scope === undefined) return;
   emitter[change]("uncaughtExceptionMonitor", onDenoRejection);
   const method = change === "on" ? "addEventListener" : "removeEventListener";
   scope[method]("unload", runHooks);
   scope[method]("error", onDenoError);
-}
-
-function recordException(): void {
-  exceptionMs = performance.now();
 }
 
 function runHooks(): void {

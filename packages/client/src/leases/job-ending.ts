@@ -1,11 +1,14 @@
 /**
- * Decides what happens to a job when its handler, its worker or its process ends. Single handlers, batches, the
- * shutdown and the exit hook all ask `actionFor`, and docs/reference/workers.md shows the same table.
+ * Decides what happens to a job when its handler, its worker or its process ends. Single handlers, batches and
+ * the exit hook all ask this file, and docs/reference/workers.md shows the same table.
  *
  * A job is acknowledged only if its work may be taken as done. When the worker cannot know that, the job runs again,
  * because a repeat is allowed and a loss is not.
+ *
+ * A job that a shutdown cuts short is *interrupted*, whatever has caused the shutdown. The worker cannot know whether
+ * the job itself has, so the cluster counts its interruptions, and treats each one after the tenth as a crash.
  */
-import type { Leased } from "../consumer/lease-batch.ts";
+import type { Leased, WorkerShutdown } from "../consumer/lease-batch.ts";
 import type { LeaseEnding } from "../consumer/receipt-operation.ts";
 import { defaultRetryDelay } from "../failures/retry-delays.ts";
 
@@ -19,9 +22,7 @@ export type HandlerEnd =
   /** It has thrown a `Postpone`. */
   | "postponed"
   /** Its batch has failed, possibly because of another message. */
-  | "undecided"
-  /** It is still running, although its worker or its process ends. */
-  | "running";
+  | "undecided";
 
 /** Why a worker has aborted a handler. */
 export type AbortCause = "stop" | "lostLease" | "timeout" | "cancellation";
@@ -32,15 +33,14 @@ export interface JobFacts {
   readonly abortCause: AbortCause | undefined;
   /** Whether the handler has read its signal. Otherwise no abort can have ended it early. */
   readonly hasTakenSignal: boolean;
-  /** A cluster of an earlier release does not say which attempt is the last. */
-  readonly message: Pick<Leased, "settled" | "isLastAttempt">;
+  readonly message: Pick<Leased, "settled">;
 }
 
 /** The actions that return a job that has not failed by itself. */
 export type Release =
-  /** The job uses an attempt. */
-  | "releaseCounted"
   | "releaseUncounted"
+  /** The job uses no attempt, unless it has been interrupted too often. */
+  | "releaseInterrupted"
   /** The job uses an attempt, and the cluster counts a crash. */
   | "releaseCrashed";
 
@@ -54,66 +54,65 @@ export type JobAction =
   | "releaseLapsed"
   | Release;
 
-const STOPPED = "the worker stopped while processing this message";
+const STOPPED = "shutdowns of its workers have interrupted this message more than ten times";
 const EXITED = "the worker's process exited while processing this message";
 
-/** Returns the action for a job. `isCrashing` says whether the process is ending because of a crash. */
-export function actionFor(end: HandlerEnd, job: JobFacts, isCrashing: boolean): JobAction {
+/** Returns the action for a job whose handler has ended. */
+export function actionFor(end: HandlerEnd, job: JobFacts, shutdown: WorkerShutdown): JobAction {
   if (job.message.settled) return "none";
   const { abortCause } = job;
   switch (end) {
     case "finished":
-      return "acknowledge";
     case "returned":
-      if (abortCause === undefined || !job.hasTakenSignal) return "acknowledge";
-      return actionAfter(abortCause, job, isCrashing);
+      if (abortCause === undefined || !isUnfinished(end, job)) return "acknowledge";
+      return actionAfter(abortCause, shutdown);
     case "threw":
-      return abortCause === undefined ? "retry" : actionAfter(abortCause, job, isCrashing);
+      return abortCause === undefined ? "retry" : actionAfter(abortCause, shutdown);
     case "postponed":
       return abortCause === "lostLease" ? "releaseLapsed" : "retry";
     case "undecided":
-      return abortCause === "stop" && isCrashing ? "releaseCrashed" : "releaseUncounted";
-    case "running":
-      return actionAfter(abortCause === "lostLease" ? abortCause : "stop", job, isCrashing);
+      return abortCause === "stop" ? interruptionOf(shutdown) : "releaseUncounted";
   }
 }
 
-/** Whether an action returns the job because its work has not been done, or may not have been. */
-export function isRepeat(action: JobAction): boolean {
-  return action !== "acknowledge" && action !== "none";
+/** Returns the release of a job that has not ended when its process exits. */
+export function releaseAtExit({ isStarted, batch }: Leased): Release {
+  if (!isStarted) return "releaseUncounted";
+  const shutdown = batch?.policy.shutdown?.();
+  return shutdown?.hasBegun === true ? interruptionOf(shutdown) : "releaseCrashed";
+}
+
+/** Whether a handler may have returned early because of an abort, so that its job must run again. */
+export function isUnfinished(end: "returned" | "finished", job: JobFacts): boolean {
+  const mayBeEarly = end === "returned" && job.abortCause !== undefined && job.hasTakenSignal;
+  return mayBeEarly && !job.message.settled;
 }
 
 /** Whether an action is a `Release`. */
 export function isRelease(action: JobAction): action is Release {
-  return isRepeat(action) && action !== "retry" && action !== "releaseLapsed";
+  return action.startsWith("release") && action !== "releaseLapsed";
 }
 
-/** Returns the request for a release. The job waits for `delayMs`, and after a crash at least for its retry delay. */
-export function requestFor(release: Release, message: Leased, delayMs: number): LeaseEnding {
+/** Returns the request for a release. A job that uses an attempt waits for its retry delay. */
+export function requestFor(release: Release, message: Leased): LeaseEnding {
   const { receipt, batch, grant } = message;
-  switch (release) {
-    case "releaseCounted":
-      return { action: "release", receipt, ms: delayMs, failure: STOPPED };
-    case "releaseUncounted":
-      return { action: delayMs > 0 ? "postpone" : "releaseUnprocessed", receipt, ms: delayMs };
-    case "releaseCrashed":
-      return {
-        action: "release",
-        receipt,
-        ms: Math.max(delayMs, defaultRetryDelay(message)),
-        failure: EXITED,
-        usesRetryPolicy: delayMs === 0 && batch?.policy.usesRetryPolicy,
-        hasCrashed: grant?.requiresClaims,
-      };
-  }
+  if (release === "releaseUncounted") return { action: "releaseUnprocessed", receipt, ms: 0 };
+  const ms = defaultRetryDelay(message);
+  const usesRetryPolicy = batch?.policy.usesRetryPolicy;
+  const retry = { action: "release", receipt, ms, usesRetryPolicy } as const;
+  return release === "releaseInterrupted"
+    ? { failure: STOPPED, isInterrupted: true, ...retry }
+    : { failure: EXITED, hasCrashed: grant?.requiresClaims, ...retry };
 }
 
-function actionAfter(cause: AbortCause, job: JobFacts, isCrashing: boolean): JobAction {
+function interruptionOf({ countsInterruptions }: WorkerShutdown): Release {
+  return countsInterruptions ? "releaseInterrupted" : "releaseUncounted";
+}
+
+function actionAfter(cause: AbortCause, shutdown: WorkerShutdown): JobAction {
   switch (cause) {
     case "stop":
-      if (isCrashing) return "releaseCrashed";
-      // A graceful shutdown never uses the last attempt, which would dead-letter the job.
-      return job.message.isLastAttempt === false ? "releaseCounted" : "releaseUncounted";
+      return interruptionOf(shutdown);
     case "lostLease":
       return "releaseLapsed";
     case "timeout":

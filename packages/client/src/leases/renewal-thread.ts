@@ -17,7 +17,7 @@ import { exitCallsOf } from "./exit-calls.ts";
 import type { LeaseGrowth } from "./lease-growth.ts";
 import { batchIdAfter, SharedRing } from "./shared-ring.ts";
 import { NO_MARKS, StartMarks } from "./start-marks.ts";
-import type { ErrorObservation, ThreadHost, ThreadLink, ThreadStart } from "./thread-host.ts";
+import type { ThreadHost, ThreadLink, ThreadStart } from "./thread-host.ts";
 import {
   type FromThread,
   HEARTBEAT,
@@ -100,11 +100,6 @@ export class RenewalThread {
   get calls(): SharedCalls {
     this.#calls ??= new SharedCalls();
     return this.#calls;
-  }
-
-  /** Starts to observe the errors of the process. This does not start the thread. */
-  observeErrors(): ErrorObservation {
-    return this.#deps.host.observeErrors();
   }
 
   /** Registers a batch and its messages. When this returns, the thread can see them even if the main thread blocks. */
@@ -344,11 +339,7 @@ export class RenewalThread {
         ca,
         usesTls: this.#deps.urls().some((url) => url.startsWith("wss:")),
         failed: (error) => this.#fail(error),
-        exitCalls: (cause) =>
-          exitCallsOf(
-            [...this.#batches.values()].flatMap((batch) => batch.held()),
-            cause,
-          ),
+        exitCalls: () => exitCallsOf([...this.#batches.values()].flatMap((batch) => batch.held())),
       });
       this.#addressesDueMs = Number.NEGATIVE_INFINITY;
       this.#thread = { link, ring, marks, heartbeat: new Int32Array(heartbeat) };

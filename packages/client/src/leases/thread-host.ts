@@ -3,9 +3,8 @@ import * as nodeTimers from "node:timers";
 import tls from "node:tls";
 import { MessageChannel, receiveMessageOnPort, Worker } from "node:worker_threads";
 import type { Transport } from "../api/transport.ts";
-import type { ExitCause } from "../consumer/lease-batch.ts";
 import { LEASE_THREAD } from "../gen/lease-thread.ts";
-import { addExitHook, errorAgeMs, exitCause, removeExitHook } from "./exit-hooks.ts";
+import { addExitHook, removeExitHook } from "./exit-hooks.ts";
 import type { ThreadData } from "./renewal-thread-main.ts";
 import {
   type ExitCall,
@@ -22,7 +21,7 @@ export interface ThreadStart extends Pick<ThreadData, "authorization" | "ca"> {
   readonly usesTls: boolean;
   failed(error: unknown): void;
   /** Returns the calls that the thread must make before the process exits. */
-  exitCalls(cause: ExitCause): readonly ExitCall[];
+  exitCalls(): readonly ExitCall[];
 }
 
 /** The main thread's end of the channel to a running thread. */
@@ -43,11 +42,7 @@ export interface ThreadHost {
   schedule(delayMs: number, run: () => void): () => void;
   /** Runs a `StandbyRenewer`. It throws if no thread can be started. */
   start(thread: ThreadStart): ThreadLink;
-  observeErrors(): ErrorObservation;
 }
-
-/** Ends the observation of uncaught exceptions and unhandled rejections, and returns the age of the latest one. */
-export type ErrorObservation = () => number;
 
 /** The property of a simulated transport that holds its `ThreadHost`. This is not part of the public API. */
 export const THREAD_HOST: unique symbol = Symbol.for("kqueuey.threadHost");
@@ -65,14 +60,6 @@ export const WORKER_THREADS: ThreadHost = {
     return () => clearTimeout(timer);
   },
   start: startWorker,
-  observeErrors: () => {
-    const hook = (): void => undefined;
-    addExitHook(hook);
-    return () => {
-      removeExitHook(hook);
-      return errorAgeMs();
-    };
-  },
 };
 
 /** Returns the host for a client's custom transport, if any. HTTP may not reach the cluster behind such a transport. */
@@ -114,7 +101,7 @@ function startWorker({ usesTls, failed, exitCalls, ...data }: ThreadStart): Thre
   };
   // No asynchronous code runs on the main thread at exit, so it blocks while the renewal thread makes the calls.
   const onExit = (): void => {
-    const exit = exitCalls(exitCause());
+    const exit = exitCalls();
     if (exit.length === 0) return;
     post({ exit });
     wake(WAKE.exiting);

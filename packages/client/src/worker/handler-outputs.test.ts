@@ -235,7 +235,7 @@ describe("follow-up messages and results", () => {
     const client = createClient(cluster);
     await client.createQueue("q");
     await client.queue("q").sendBatch(["a", { body: "b", keepResultMs: 5_000 }]);
-    const worker = client.queue("q").work(() => 1, { stopTimeoutMs: 1_000 });
+    const worker = client.queue("q").work(() => 1, { stopTimeoutMs: 1_000, onError: () => {} });
     await cluster.advance(100);
     await Promise.all([worker.stop(), cluster.advance(1_000)]);
     expect(worker.stats()).toMatchObject({ completed: 2, unconfirmed: 2 });

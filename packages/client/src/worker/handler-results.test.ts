@@ -64,8 +64,8 @@ test("a handler interrupted by a shutdown has not failed, and its message is ava
   expect(errors).toEqual([]);
   expect(worker.stats()).toMatchObject({ completed: 0, failed: 0 });
   const left = await jobs.receive({ maxMessages: 2 });
-  const next = { receiveCount: 2, lastError: "the worker stopped while processing this message" };
-  expect(left).toMatchObject([next, next]);
+  const next = [1, undefined];
+  expect(left.map(({ attempt, lastError }) => [attempt, lastError])).toEqual([next, next]);
   await kq.stop();
 });
 

@@ -17,7 +17,7 @@ import {
   actionFor,
   type HandlerEnd,
   isRelease,
-  isRepeat,
+  isUnfinished,
   type Release,
   requestFor,
 } from "../leases/job-ending.ts";
@@ -58,7 +58,7 @@ interface HandlerRunnerDeps extends SlotControl<ActiveHandler> {
   readonly failurePolicy: FailurePolicy;
   readonly settlements: Settlements;
   readonly releaser: Releaser;
-  readonly shutdown: Pick<Shutdown, "hasBegun" | "hasEnded" | "isCrash">;
+  readonly shutdown: Pick<Shutdown, "hasBegun" | "hasEnded" | "countsInterruptions">;
   isPaused(): boolean;
   /** Passes an error to the worker's `onError`. */
   report(error: unknown, message: Message): void;
@@ -125,7 +125,7 @@ export class HandlerRunner {
 
   #onReturn(running: ActiveHandler, value: unknown): void {
     const { message, abortReason } = running;
-    if (isRepeat(actionFor(this.returnEnd, running, this.#deps.shutdown.isCrash))) {
+    if (isUnfinished(this.returnEnd, running)) {
       running.span?.fail(abortReason);
       this.#deps.reportDiscarded(unfinishedError(abortReason, hasOutputs(running, value)), message);
       this.handlerThrew(running, abortReason);
@@ -139,7 +139,7 @@ export class HandlerRunner {
 
   /** Returns the message of a handler that ignores its timeout, as if the handler had thrown. */
   abandon(running: ActiveHandler): void {
-    const action = actionFor("threw", running, this.#deps.shutdown.isCrash);
+    const action = actionFor("threw", running, this.#deps.shutdown);
     if (action === "retry") this.#retry(running.message, running.abortReason);
     else if (isRelease(action)) this.#release(running.message, action);
   }
@@ -155,7 +155,7 @@ export class HandlerRunner {
 
   #release(message: DeliveredMessage, release: Release): void {
     if (release === "releaseUncounted") this.#deps.releaser.releaseUnprocessed(message);
-    else this.#deps.releaser.release(message, requestFor(release, message, 0));
+    else this.#deps.releaser.release(message, requestFor(release, message));
   }
 
   /** Returns a promise unless the handler is synchronous. A thenable's own code also runs in the handler's context. */
@@ -174,7 +174,7 @@ export class HandlerRunner {
   /** Returns a message that its call has left undecided, and that this worker must not repeat. */
   withdraw(running: ActiveHandler): void {
     running.hasEnded = true;
-    const action = actionFor("undecided", running, this.#deps.shutdown.isCrash);
+    const action = actionFor("undecided", running, this.#deps.shutdown);
     if (isRelease(action)) this.#release(running.message, action);
     this.#deps.ended(running);
   }
@@ -239,15 +239,18 @@ export class HandlerRunner {
     );
   }
 
+  /** Whether an error shows that the shutdown has ended a handler, which may also use the worker's own signal. */
+  isStopError(error: unknown): boolean {
+    return this.#deps.shutdown.hasBegun && isAbort(error, this.#settings.signal?.reason);
+  }
+
   /** Retries, postpones or dead-letters the message. */
   handlerThrew(running: ActiveHandler, error: unknown): void {
     const { message } = running;
     const { shutdown } = this.#deps;
     running.hasEnded = true;
     running.hasThrown = true;
-    // The handler may have been aborted through the worker's own signal.
-    if (shutdown.hasBegun && isAbort(error, this.#settings.signal?.reason))
-      running.abortCause ??= "stop";
+    if (this.isStopError(error)) running.abortCause ??= "stop";
     const isPostponed = Postpone.is(error);
     // Do not count or report an aborted handler. Either the worker is stopping, or the timeout or lost lease has
     // already been reported.
@@ -255,7 +258,7 @@ export class HandlerRunner {
       this.failed += 1;
       this.#deps.report(error, message);
     }
-    const action = actionFor(isPostponed ? "postponed" : "threw", running, shutdown.isCrash);
+    const action = actionFor(isPostponed ? "postponed" : "threw", running, shutdown);
     if (action === "retry") {
       const reason = deadLetterReason(message, error, this.#settings.invalidData);
       running.cancelTimeout?.();
@@ -263,7 +266,7 @@ export class HandlerRunner {
       else this.#deadLetter(running, reason, error);
       return;
     }
-    if (action === "releaseLapsed") this.returnLapsed(message, isPostponed ? error.delayMs : 0);
+    if (action === "releaseLapsed") this.#returnLapsed(message, isPostponed ? error.delayMs : 0);
     else if (isRelease(action)) this.#release(message, action);
     this.#deps.ended(running);
   }
@@ -272,7 +275,7 @@ export class HandlerRunner {
    * Returns a job whose handler was aborted because its lease had lapsed. The cluster accepts a postponement only if
    * the lease is still in force, so the job uses no attempt after an outage, but does if only this worker was cut off.
    */
-  returnLapsed(message: DeliveredMessage, ms: number): void {
+  #returnLapsed(message: DeliveredMessage, ms: number): void {
     if (
       !message.settled &&
       message.grant?.requiresClaims === true &&

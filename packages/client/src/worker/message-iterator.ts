@@ -4,14 +4,15 @@ import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { Message, MessagesOptions } from "../api/types.ts";
 import { whenAborted } from "../async/abort-listeners.ts";
 import { noop } from "../async/noop.ts";
+import { offers } from "../compatibility/feature-levels.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { LeaseManager } from "../leases/lease-manager.ts";
 import { withDeadline } from "../rpc/with-deadline.ts";
 import { checkRange } from "../validation/arguments.ts";
-import type { LeaseOwner } from "./outlasting-handlers.ts";
 import { pauseAfterEmpty } from "./poll-backoff.ts";
 import { PrefetchTuner } from "./prefetch.ts";
 import { PrefetchBuffer } from "./prefetch-buffer.ts";
+import { flagStopping, type LeaseOwner } from "./stopping-leases.ts";
 import type { WorkerDeps } from "./worker.ts";
 
 /** Yields messages until the loop exits, the signal is aborted or a poll fails. */
@@ -119,6 +120,8 @@ class Fetcher implements LeaseOwner {
     this.#error ??= new KQueueyError("CANCELLED", "the client was closed");
     this.#abort.abort();
     for (const message of this.#prefetched.clear()) this.#release(message);
+    if (this.#current?.settled === false && offers(this.#deps.featureLevel(), "interruptions"))
+      flagStopping(this.#deps.receipts, this.#current);
   }
 
   /** Stops polling and releases the messages that were not yielded. */

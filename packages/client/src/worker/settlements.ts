@@ -34,7 +34,14 @@ export interface SettlementsDeps {
 export interface Retry
   extends Pick<
     ReceiptOperation,
-    "ms" | "failure" | "stack" | "usesRetryPolicy" | "holdGroupMs" | "batchCap" | "hasCrashed"
+    | "ms"
+    | "failure"
+    | "stack"
+    | "usesRetryPolicy"
+    | "holdGroupMs"
+    | "batchCap"
+    | "hasCrashed"
+    | "isInterrupted"
   > {
   readonly postpone?: true;
 }
@@ -52,6 +59,7 @@ class Settlement implements ReceiptEntry {
   readonly holdGroupMs: number | undefined;
   readonly batchCap: number | undefined;
   readonly hasCrashed: boolean | undefined;
+  readonly isInterrupted: true | undefined;
   /** For a tombstone: true if the handler was not aborted, and so assumed that it still held the lease. */
   readonly expectsLease: boolean;
   readonly #onSettled: (() => void) | undefined;
@@ -70,6 +78,7 @@ class Settlement implements ReceiptEntry {
       holdGroupMs,
       batchCap,
       hasCrashed,
+      isInterrupted,
       onSettled,
       expectsLease = false,
     }: Details = NO_DETAILS,
@@ -87,6 +96,7 @@ class Settlement implements ReceiptEntry {
     this.holdGroupMs = holdGroupMs;
     this.batchCap = batchCap;
     this.hasCrashed = hasCrashed;
+    this.isInterrupted = isInterrupted;
     this.expectsLease = expectsLease;
   }
 

@@ -1,15 +1,10 @@
 /**
  * The timeline of a worker's graceful shutdown. The worker waits for its last poll and its running handlers. Shortly
  * before the stop timeout it aborts the handlers, and then it gives up on those that ignore their signal.
- *
- * Many applications stop their workers after an uncaught error. Such a shutdown is a *crash*: it has the same timeline,
- * but its unfinished jobs use their last attempts too, or the job that causes the error would run for ever.
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { Timers } from "../api/transport.ts";
-import type { ExitCause, Leased, WorkerShutdown } from "../consumer/lease-batch.ts";
-import { CRASH_WINDOW_MS } from "../leases/exit-hooks.ts";
-import type { ErrorObservation } from "../leases/thread-host.ts";
+import type { WorkerShutdown } from "../consumer/lease-batch.ts";
 
 /**
  * How long to wait for the messages that the cancelled polls may have leased. If their node has failed, the client must
@@ -23,14 +18,13 @@ const RELEASE_FRACTION = 1 / 4;
 
 interface ShutdownDeps {
   readonly timers: Timers;
-  /** Undefined with a custom transport. */
-  readonly endObservation: ErrorObservation | undefined;
   /** Resolves when the cancelled polls can deliver no more messages. */
   drained(): Promise<void>;
   /** Whether all handlers and settlements have ended. */
   isIdle(): boolean;
   abortHandlers(reason: KQueueyError): void;
-  giveUpOnHandlers(): void;
+  /** Called shortly before the stop timeout, unless the cluster counts interruptions. */
+  postponeLastAttempts(): void;
   /** Called once, when the worker is idle or the stop timeout has elapsed. */
   ended(): void;
 }
@@ -39,8 +33,7 @@ interface ShutdownDeps {
 export class Shutdown implements WorkerShutdown {
   readonly #deps: ShutdownDeps;
   #state: "running" | "awaiting-poll" | "awaiting-handlers" | "ended" = "running";
-  #begunMs: number | undefined;
-  #isCrash = false;
+  #countsInterruptions = false;
   #cancelTimers: readonly (() => void)[] = [];
 
   constructor(deps: ShutdownDeps) {
@@ -51,40 +44,30 @@ export class Shutdown implements WorkerShutdown {
     return this.#state !== "running";
   }
 
-  get isCrash(): boolean {
-    return this.#isCrash;
+  get countsInterruptions(): boolean {
+    return this.#countsInterruptions;
   }
 
   get hasEnded(): boolean {
     return this.#state === "ended";
   }
 
-  isGracefulExit(cause: ExitCause): boolean {
-    if (this.#begunMs === undefined || this.#isCrash || cause === "exception") return false;
-    // A failing exit right after `stop()` comes from an error handler, and not from a deadline for the shutdown.
-    return cause === "success" || this.#deps.timers.nowMs() - this.#begunMs > CRASH_WINDOW_MS;
-  }
-
-  /** A job that has outlasted the shutdown waits for the rest of its lease, as it does when the client closes. */
-  exitDelayMs({ deadlineMs }: Leased): number {
-    return this.hasEnded ? Math.max(0, deadlineMs - this.#deps.timers.nowMs()) : 0;
-  }
-
   /** Begins the shutdown. The worker must have cancelled its polls. */
-  begin(timeoutMs: number): void {
+  begin(timeoutMs: number, countsInterruptions: boolean): void {
     const deps = this.#deps;
     const { timers } = deps;
     const graceMs = Math.min(ABORT_GRACE_MS, timeoutMs / 10);
     const text = `the worker is stopping and stopTimeoutMs (${timeoutMs} ms) has almost elapsed`;
     this.#state = "awaiting-poll";
-    this.#begunMs = timers.nowMs();
-    this.#isCrash = deps.endObservation !== undefined && deps.endObservation() <= CRASH_WINDOW_MS;
+    this.#countsInterruptions = countsInterruptions;
     this.#cancelTimers = [
       timers.schedule(Math.min(LAST_POLL_MS, timeoutMs), this.#onDrained),
       timers.schedule(timeoutMs - graceMs, () =>
         deps.abortHandlers(new KQueueyError("CANCELLED", text)),
       ),
-      timers.schedule(timeoutMs - graceMs * RELEASE_FRACTION, () => deps.giveUpOnHandlers()),
+      timers.schedule(timeoutMs - graceMs * RELEASE_FRACTION, () => {
+        if (!countsInterruptions) deps.postponeLastAttempts();
+      }),
       timers.schedule(timeoutMs, () => this.#end()),
     ];
     void deps.drained().then(this.#onDrained);
@@ -104,4 +87,11 @@ export class Shutdown implements WorkerShutdown {
     for (const cancel of this.#cancelTimers) cancel();
     this.#deps.ended();
   }
+}
+
+/** Creates the error for a shutdown that has ended before the cluster confirmed the ends of some finished jobs. */
+export function unconfirmedError(unconfirmed: number): KQueueyError {
+  const jobs = unconfirmed === 1 ? "1 finished job" : `${unconfirmed} finished jobs`;
+  const text = `the worker has stopped without a confirmed acknowledgement of ${jobs}, which may run again`;
+  return new KQueueyError("OUTCOME_UNKNOWN", text, { details: { unconfirmed } });
 }

@@ -434,7 +434,7 @@ describe("Worker.stop", () => {
     expect(await client.describeQueue("q")).toMatchObject({ available: 2, inFlight: 0 });
   });
 
-  test("stop finishes within stopTimeoutMs, without further errors, when no node responds", async () => {
+  test("stop finishes within stopTimeoutMs, and reports one error, when no node responds", async () => {
     const { cluster, queue, rules } = await start();
     await queue.sendBatch(["a", "b", "c"]);
     const { started, handler } = gate();
@@ -455,7 +455,8 @@ describe("Worker.stop", () => {
     await cluster.advance(100);
     expect(finished).toBe(true);
     await cluster.advance(120_000);
-    expect(errors.map(String)).toEqual(["Error: failed"]);
+    const unconfirmed = { code: "OUTCOME_UNKNOWN", details: { unconfirmed: 1 } };
+    expect(errors).toMatchObject([{ message: "failed" }, unconfirmed]);
   });
 
   test("a worker whose signal is already aborted never polls", async () => {

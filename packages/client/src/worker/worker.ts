@@ -45,15 +45,15 @@ import type { WorkerHandler } from "./handler-runner.ts";
 import { HandlerRunner } from "./handler-runner.ts";
 import { Intake } from "./intake.ts";
 import { JobStarter } from "./job-starter.ts";
-import { type LeaseOwner, OutlastingHandlers } from "./outlasting-handlers.ts";
 import { OverdueHandlers } from "./overdue-handlers.ts";
 import { type ClientLoad, Poller } from "./poller.ts";
 import { PrefetchTuner } from "./prefetch.ts";
 import { PrefetchBuffer } from "./prefetch-buffer.ts";
 import { Releaser } from "./releaser.ts";
 import { Settlements } from "./settlements.ts";
-import { Shutdown } from "./shutdown.ts";
+import { Shutdown, unconfirmedError } from "./shutdown.ts";
 import { Starvation } from "./starvation.ts";
+import { type LeaseOwner, StoppingLeases } from "./stopping-leases.ts";
 import { settingsOf, type WorkerSettings } from "./worker-settings.ts";
 
 /** The collaborators of a worker. */
@@ -89,7 +89,7 @@ export class QueueWorker implements WorkerHandle {
   readonly #poller: Poller;
   readonly #running = new ActiveHandlers();
   readonly #overdue: OverdueHandlers;
-  readonly #outlasting: OutlastingHandlers;
+  readonly #stopping: StoppingLeases;
   readonly #claims: Claims;
   readonly #starvation: Starvation;
   readonly #intake: Intake;
@@ -155,7 +155,7 @@ export class QueueWorker implements WorkerHandle {
       held: (groupId) => this.#batches?.holdGroup(groupId),
     });
     this.#runner = this.#createRunner(handler);
-    this.#outlasting = new OutlastingHandlers(this.#runner, this.#leases, deps);
+    this.#stopping = new StoppingLeases(deps.receipts, this.#leases, report);
     this.#batches = batch && this.#createBatches(batch);
     this.#intake = this.#createIntake();
     this.#starter = this.#createStarter(batch);
@@ -176,7 +176,8 @@ export class QueueWorker implements WorkerHandle {
     const filling = this.#batches?.filling ?? 0;
     const { hasEnded } = this.#shutdown;
     const completions = hasEnded ? this.#runner.unconfirmedCompletions : 0;
-    const unconfirmed = hasEnded ? completions + this.#settlements.unconfirmed : 0;
+    const acknowledgements = this.#settlements.unconfirmed + this.#stopping.unconfirmed;
+    const unconfirmed = hasEnded ? completions + acknowledgements : 0;
     return {
       running: this.#running.size - this.#running.settling - filling,
       waiting:
@@ -526,7 +527,6 @@ export class QueueWorker implements WorkerHandle {
     this.#running.delete(running);
     this.#overdue.delete(running);
     if (this.#shutdown.hasBegun) {
-      this.#outlasting.delete(running);
       this.#shutdown.endIfIdle();
       return;
     }
@@ -563,22 +563,23 @@ export class QueueWorker implements WorkerHandle {
     if (this.#shutdown.hasBegun) return;
     this.#endSignal();
     this.#poller.stop();
-    this.#shutdown.begin(this.#settings.stopTimeoutMs);
+    const countsInterruptions = offers(this.#deps.featureLevel(), "interruptions");
+    this.#shutdown.begin(this.#settings.stopTimeoutMs, countsInterruptions);
     this.#releaseWaiting();
+    if (countsInterruptions) this.#stopping.flag(this.#running.all);
     this.#settlements.flush();
   }
 
   #createShutdown(): Shutdown {
     return new Shutdown({
       timers: this.#deps.timers,
-      endObservation: this.#deps.renewalThread?.observeErrors(),
       drained: () => this.#deps.receiver.drained(),
       isIdle: () => this.#running.size === 0 && this.#settlements.pending === 0,
       abortHandlers: (reason) => {
         for (const running of [...this.#running.all]) running.abort(reason, "stop");
         this.#leases.endGrowth();
       },
-      giveUpOnHandlers: () => this.#outlasting.giveUpOn(this.#running.all, this.#shutdown.isCrash),
+      postponeLastAttempts: () => this.#stopping.postponeLastAttempts(this.#running.all),
       ended: () => this.#end(),
     });
   }
@@ -588,8 +589,11 @@ export class QueueWorker implements WorkerHandle {
     // The timers of handlers that are still running would keep the process alive.
     for (const running of this.#running.all) running.cancelTimeout?.();
     for (const running of this.#running.all) running.reservedTurn?.end();
+    this.#stopping.end(this.#running.all);
     this.#running.clear();
-    this.#outlasting.closeLeases();
+    const { unconfirmed = 0 } = this.stats();
+    if (unconfirmed > 0)
+      this.#context.run(this.#callOnError, unconfirmedError(unconfirmed), undefined);
     this.#finish();
   }
 }

@@ -9,7 +9,6 @@ import {
 import type { AccessKey } from "@kqueuey/contract";
 import type { PlainRequest, PlainResponse } from "@kqueuey/server/testing";
 import { SIMULATED_PROCESS } from "../../../client/src/connections/simulated-process.ts";
-import type { ExitCause } from "../../../client/src/consumer/lease-batch.ts";
 import { THREAD_HOST } from "../../../client/src/leases/thread-host.ts";
 import { sqsConfig } from "../../../client/src/testing/sqs-config.ts";
 import { signHeader } from "../../../server/test/sqs/request-signer.ts";
@@ -165,15 +164,10 @@ export class AppProcess {
     this.#blockedUntilMs = Math.max(this.#blockedUntilMs, sim.world.nowMs + durationMs);
   }
 
-  /** Simulates an uncaught error that a listener of the application handles, so that the process keeps running. */
-  raiseError(): void {
-    this.#threads.recordError();
-  }
-
   /** Ends the process after its exit hooks, as `process.exit` or an uncaught exception does. */
-  async exit(cause: ExitCause): Promise<void> {
+  async exit(): Promise<void> {
     this.block(Number.POSITIVE_INFINITY);
-    await this.#threads.runExitHooks(cause);
+    await this.#threads.runExitHooks();
     this.kill();
   }
 

@@ -3,11 +3,9 @@
  * loop, which continues while a handler blocks the main thread, and stops while the whole process is frozen.
  */
 import type { PlainResponse } from "@kqueuey/server/testing";
-import type { ExitCause } from "../../../client/src/consumer/lease-batch.ts";
 import { StandbyRenewer } from "../../../client/src/leases/standby-renewer.ts";
 import type { Post } from "../../../client/src/leases/thread-calls.ts";
 import type {
-  ErrorObservation,
   ThreadHost,
   ThreadLink,
   ThreadStart,
@@ -33,8 +31,7 @@ const EXIT_TIMEOUT_MS = 3_000;
 /** The renewal threads of one process. */
 export class SimulatedThreads implements ThreadHost {
   readonly #deps: SimulatedThreadsDeps;
-  readonly #exitHooks = new Set<(cause: ExitCause) => Promise<void>>();
-  #errorMs = Number.NEGATIVE_INFINITY;
+  readonly #exitHooks = new Set<() => Promise<void>>();
 
   constructor(deps: SimulatedThreadsDeps) {
     this.#deps = deps;
@@ -46,15 +43,6 @@ export class SimulatedThreads implements ThreadHost {
 
   schedule(delayMs: number, run: () => void): () => void {
     return this.#deps.mainLoop.after(delayMs, run);
-  }
-
-  observeErrors(): ErrorObservation {
-    return () => this.#deps.nowMs() - this.#errorMs;
-  }
-
-  /** Records an uncaught exception or an unhandled rejection. */
-  recordError(): void {
-    this.#errorMs = this.#deps.nowMs();
   }
 
   start({ memory, authorization, exitCalls }: ThreadStart): ThreadLink {
@@ -82,11 +70,11 @@ export class SimulatedThreads implements ThreadHost {
       cancelSleep = threadLoop.after(renewer.sleepMs, run);
     };
     let cancelSleep = threadLoop.after(START_MS, run);
-    const onExit = (cause: ExitCause): Promise<void> =>
+    const onExit = (): Promise<void> =>
       new Promise((resolve) => {
         exited = resolve;
         threadLoop.after(EXIT_TIMEOUT_MS, resolve);
-        toThread.push({ exit: exitCalls(cause) });
+        toThread.push({ exit: exitCalls() });
         renewer.run();
       });
     this.#exitHooks.add(onExit);
@@ -105,8 +93,8 @@ export class SimulatedThreads implements ThreadHost {
   }
 
   /** Lets each thread end the leases of its client, as it does when the process exits. */
-  async runExitHooks(cause: ExitCause): Promise<void> {
-    for (const hook of this.#exitHooks) await hook(cause);
+  async runExitHooks(): Promise<void> {
+    for (const hook of this.#exitHooks) await hook();
   }
 
   #postWith(authorization: string | undefined): Post {

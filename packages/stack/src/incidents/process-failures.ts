@@ -39,7 +39,7 @@ export async function poisonJob(incident: Incident): Promise<void> {
   const runsExitHooks = random.chance(1, 3);
   const onStart = (app: AppProcess): void => {
     app.after(plan.durationMs, () => {
-      if (runsExitHooks) void app.exit("exception");
+      if (runsExitHooks) void app.exit();
       else app.kill();
       void stack.sleep(random.between(100, 2_000)).then(() => queue.startWorker());
     });

@@ -37,7 +37,6 @@ interface Row {
 
 const ACKNOWLEDGED: Outcomes = ["1 acknowledged", "1 acknowledged"];
 const FAILED: Outcomes = ["1 counted", "0 dead"];
-const INTERRUPTED: Outcomes = ["1 counted", "1 uncounted"];
 const RETURNED: Outcomes = ["1 uncounted", "1 uncounted"];
 const RETURNED_FINISHED: Outcomes = ["2 uncounted", "2 uncounted"];
 const FAILED_FINISHED: Outcomes = ["2 counted", "1 dead"];
@@ -84,13 +83,7 @@ const ROWS: readonly Row[] = [
     workMs: 5_000,
     options: STOP,
     forEach: ({ worker }) => worker?.stop(),
-    alone: {
-      // A last attempt is returned before the shutdown ends, because a kill would otherwise dead-letter the job.
-      ignores: ["1 acknowledged", "2 uncounted"],
-      throws: INTERRUPTED,
-      finishes: ["2 counted", "2 uncounted"],
-    },
-    batched: { throws: RETURNED, finishes: RETURNED_FINISHED },
+    alone: { ignores: ACKNOWLEDGED, throws: RETURNED, finishes: RETURNED_FINISHED },
     reported: ["returns", "finishes"],
   },
   {
@@ -98,93 +91,63 @@ const ROWS: readonly Row[] = [
     workMs: 3_600_000,
     options: STOP,
     forEach: ({ worker }) => worker?.stop(),
-    alone: forAny(INTERRUPTED),
-    batched: { throws: RETURNED },
+    alone: forAny(RETURNED),
     reported: ["returns"],
   },
   {
     event: "a close and a kill",
     workMs: 5_000,
     options: STOP,
+    hasLoops: true,
     forEach: ({ client, app }) => client.close().then(() => app.kill()),
-    alone: forAny(INTERRUPTED),
-    batched: { throws: RETURNED },
+    alone: forAny(RETURNED),
     reported: ["returns"],
   },
   {
     event: "a stop and an exit",
     workMs: 5_000,
     options: STOP,
-    forEach: ({ worker, app }) => worker?.stop().then(() => app.exit("success")),
-    alone: forAny(INTERRUPTED),
-    batched: { throws: RETURNED },
+    forEach: ({ worker, app }) => worker?.stop().then(() => app.exit()),
+    alone: forAny(RETURNED),
     reported: ["returns"],
   },
   {
-    event: "a failing exit at the deadline of a shutdown",
+    event: "a stop without a timeout and an exit",
     workMs: 5_000,
-    forEach: ({ worker, app }) => [
-      worker?.stop(),
-      app.after(1_500, () => void app.exit("failure")),
-    ],
-    alone: forAny(INTERRUPTED),
+    options: { stopTimeoutMs: 0 },
+    forEach: ({ worker, app }) => worker?.stop().then(() => app.exit()),
+    alone: forAny(RETURNED),
+    reported: ["returns"],
+  },
+  {
+    event: "an exit during a shutdown",
+    workMs: 5_000,
+    forEach: ({ worker, app }) => [worker?.stop(), app.after(1_500, () => void app.exit())],
+    alone: forAny(RETURNED),
     reported: [],
   },
   {
-    event: "a failing exit right after a stop",
+    event: "an exit right after a stop",
     workMs: 5_000,
-    forEach: ({ worker, app }) => [worker?.stop(), app.exit("failure")],
-    alone: forAny(FAILED),
+    forEach: ({ worker, app }) => [worker?.stop(), app.exit()],
+    alone: forAny(RETURNED),
+    reported: [],
+  },
+  {
+    event: "a kill during a shutdown whose leases were renewed",
+    workMs: 60_000,
+    settleMs: 25_000,
+    forEach: ({ worker, app }) => [worker?.stop(), app.after(9_000, () => app.kill())],
+    alone: forAny(RETURNED),
     reported: [],
   },
   {
     event: "an exit without a stop",
     workMs: 5_000,
     hasLoops: true,
-    forEach: ({ app }) => app.exit("success"),
+    forEach: ({ app }) => app.exit(),
     alone: forAny(FAILED),
     reported: [],
-  },
-  {
-    event: "an uncaught error without a listener",
-    workMs: 5_000,
-    hasLoops: true,
-    forEach: ({ app }) => app.exit("exception"),
-    alone: forAny(FAILED),
-    reported: [],
-  },
-  {
-    event: "an uncaught error whose listener stops the worker and exits",
-    workMs: 5_000,
-    options: STOP,
-    forEach: ({ worker, app }) => [
-      app.raiseError(),
-      worker?.stop().then(() => app.exit("failure")),
-    ],
-    alone: forAny(FAILED),
-    reported: ["returns"],
-  },
-  {
-    event: "an uncaught error whose listener closes the client",
-    workMs: 60_000,
-    options: STOP,
-    forEach: ({ client, app }) => [app.raiseError(), client.close().then(() => app.kill())],
-    alone: forAny(FAILED),
-    reported: ["returns"],
-  },
-  {
-    event: "a deployment some time after a handled error",
-    workMs: 8_000,
-    options: STOP,
-    forEach: async ({ worker, app }) => {
-      app.raiseError();
-      await app.sleep(1_500);
-      await worker?.stop();
-      await app.exit("success");
-    },
-    alone: forAny(INTERRUPTED),
-    batched: { throws: RETURNED },
-    reported: ["returns"],
   },
   {
     event: "a kill",

@@ -8,15 +8,15 @@ const JOBS = ["a", "b", "c", "d"];
 const LEASE_MS = 10_000;
 
 test.each(["close", "exit", "linger"] as const)(
-  "jobs that outlast two graceful shutdowns wait for their leases, and then run together (%s)",
+  "jobs that outlast three shutdowns wait for their leases, and use no attempt (%s)",
   (ending) =>
     simulate({}, async (stack) => {
       const operator = stack.spawn("operator").client();
       const attributes = { attempts: 3, visibilityTimeoutMs: LEASE_MS };
       await operator.createQueue("videos", { attributes });
       await operator.queue("videos").sendBatch(JOBS);
-      for (const attempt of [1, 2, 3]) {
-        const app = stack.spawn(`worker-${attempt}`, { hasRenewalThread: true });
+      for (const deployment of [1, 2, 3, 4]) {
+        const app = stack.spawn(`worker-${deployment}`, { hasRenewalThread: true });
         const client = app.client();
         const running: number[] = [];
         const worker = client
@@ -26,39 +26,79 @@ test.each(["close", "exit", "linger"] as const)(
           });
         // No handler ever ends, so suspects would never get their turns.
         await stack.until(() => running.length === JOBS.length);
-        expect(running).toEqual(JOBS.map(() => attempt));
+        expect(running).toEqual(JOBS.map(() => 1));
         await worker.stop();
         if (ending === "close") await client.close().then(() => app.kill());
-        else if (ending === "exit") await app.exit("success");
-        expect(await operator.describeQueue("videos")).toMatchObject({ available: 0 });
+        else if (ending === "exit") await app.exit();
+        await stack.sleep(LEASE_MS / 2);
+        expect(await operator.describeQueue("videos")).toMatchObject({ inFlight: JOBS.length });
       }
     }),
 );
 
-test("a job whose error makes the application stop its worker is dead-lettered after its attempts", () =>
-  simulate({}, async (stack) => {
-    const operator = stack.spawn("operator").client();
-    await operator.createQueue("imports", { attributes: { attempts: 3 } });
-    await operator.queue("imports").send("missing.csv");
-    const attempts: number[] = [];
-    const start = (app: AppProcess): void => {
-      const handler = ({ receiveCount }: { receiveCount: number }): Promise<void> => {
-        attempts.push(receiveCount);
-        app.raiseError();
-        void worker
-          .stop()
-          .then(() => app.exit("failure"))
-          .then(() => start(stack.spawn("worker", { hasRenewalThread: true })));
-        return new Promise(() => undefined);
+test.each([
+  ["stops its worker and exits", 35, (worker, app) => worker.stop().then(() => app.exit())],
+  [
+    "stops its worker and exits at once",
+    35,
+    (worker, app) => Promise.race([worker.stop(), app.exit()]),
+  ],
+  ["exits", 25, (_, app) => app.exit()],
+  ["is killed", 25, async (_, app) => app.kill()],
+] satisfies [string, number, (worker: WorkerHandle, app: AppProcess) => Promise<void>][])(
+  "a job whose process always %s is a dead letter after %i runs with 25 attempts",
+  (_, runs, end) =>
+    simulate({ nodes: 1 }, async (stack) => {
+      const operator = stack.spawn("operator").client();
+      const attributes = { attempts: 25, retry: { initialMs: 100, maxMs: 100 } };
+      await operator.createQueue("imports", { attributes });
+      await operator.queue("imports").send("missing.csv");
+      const attempts: number[] = [];
+      const start = (): void => {
+        const app = stack.spawn(`worker-${attempts.length}`, { hasRenewalThread: true });
+        const handler = ({ receiveCount }: { receiveCount: number }): Promise<void> => {
+          attempts.push(receiveCount);
+          app.after(100, () => void end(worker, app).then(start));
+          return new Promise(() => undefined);
+        };
+        const options = { stopTimeoutMs: 500, visibilityTimeoutMs: 2_000 };
+        const worker: WorkerHandle = app.client().queue("imports").work(handler, options);
       };
-      const queue = app.client().queue("imports");
-      const worker: WorkerHandle = queue.work(handler, { stopTimeoutMs: 2_000 });
-    };
-    start(stack.spawn("worker", { hasRenewalThread: true }));
-    await stack.until(() => attempts.length > 3, 120_000);
-    expect(attempts).toEqual([1, 2, 3]);
-    expect(await operator.describeQueue("imports.dead")).toMatchObject({ available: 1 });
-  }));
+      start();
+      await stack.until(() => attempts.length > runs, 120_000);
+      const counted = Array.from({ length: 25 }, (_, at) => at + 1);
+      expect(attempts).toEqual([...Array(runs - 25).fill(1), ...counted]);
+      expect(await operator.describeQueue("imports.dead")).toMatchObject({ available: 1 });
+    }),
+);
+
+test.each(["returns", "sends a follow-up message", "completes its job"] as const)(
+  "a stop during an outage reports one error for the jobs of a handler that %s",
+  (ending) =>
+    simulate({ nodes: 1 }, async (stack) => {
+      const app = stack.spawn("app");
+      const client = app.client();
+      await client.createQueue("mails");
+      const queue = client.queue("mails");
+      await queue.sendBatch(JOBS);
+      const errors: unknown[] = [];
+      const worker = queue.work(
+        async (message, job) => {
+          await app.sleep(1_000);
+          if (ending === "sends a follow-up message") job.send("mails", "next");
+          if (ending === "completes its job") await queue.complete(message, { result: 1 });
+        },
+        { stopTimeoutMs: 2_000, onError: (error) => void errors.push(error) },
+      );
+      await stack.until(() => worker.stats().running === JOBS.length);
+      for (const id of stack.sim.ids) stack.sim.crash(id, "process");
+      await worker.stop();
+      const details = { unconfirmed: JOBS.length };
+      expect(errors).toMatchObject([{ code: "OUTCOME_UNKNOWN", details }]);
+      expect(worker.stats()).toMatchObject(details);
+      stack.sim.startAll();
+    }),
+);
 
 test.each(["complete", "complete with a timeout", "tombstone"] as const)(
   "close waits for pending calls of %s",

@@ -103,7 +103,7 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
   },
   "uncaught-exceptions": {
     jobs: 30,
-    stage: (stage) => restartRepeatedly(stage, (app) => app.exit("exception")),
+    stage: (stage) => restartRepeatedly(stage, (app) => app.exit()),
     expected: ["crashing", /crashes on web-1/],
     symptom: "no_worker",
   },
@@ -444,7 +444,7 @@ test("workers omits a worker that has crashed, and does not call a stopped worke
     const killed = work("web-2", hang);
     await sleep(500);
     killed.kill();
-    await crashing.exit("exception");
+    await crashing.exit();
     await sleep(26_000);
     expect(await commandLineOf(stack)("workers")).toMatch(/^.*\nweb-2:2 +not polling .*\n$/);
   }));

@@ -7,7 +7,7 @@ import type { Timers } from "../../api/transport.ts";
 import type { CallerContext } from "../../async/caller-context.ts";
 import { noop } from "../../async/noop.ts";
 import { Postpone } from "../../failures/postpone.ts";
-import { type AbortCause, actionFor, isRepeat } from "../../leases/job-ending.ts";
+import { type AbortCause, isUnfinished } from "../../leases/job-ending.ts";
 import type { LeaseManager } from "../../leases/lease-manager.ts";
 import type { HandlerSpan, Tracing } from "../../tracing/tracing.ts";
 import { hasOutputs, unfinishedError } from "../handler-outputs.ts";
@@ -23,7 +23,7 @@ export interface BatchCallDeps {
   readonly context: CallerContext;
   readonly leases: LeaseManager;
   readonly tracing: Tracing | undefined;
-  readonly runner: Pick<HandlerRunner, "returnEnd">;
+  readonly runner: Pick<HandlerRunner, "returnEnd" | "isStopError">;
   /** Tells the worker's `onError` that the work of a call is discarded, even after the worker has stopped. */
   reportDiscarded(error: KQueueyError): void;
   /** Called if the handler ignores its timeout. `ended` resolves if it ever returns or throws. */
@@ -89,7 +89,9 @@ export class BatchCall {
       const end = (thrown: BatchCall["thrown"]): void => {
         if (this.hasEnded) return;
         this.thrown = thrown;
-        if (!this.isAborted || this.timeoutError !== undefined) this.ownError = thrown;
+        if (thrown !== undefined && this.#deps.runner.isStopError(thrown.error))
+          for (const member of this.members) member.abortCause ??= "stop";
+        else if (!this.isAborted || this.timeoutError !== undefined) this.ownError = thrown;
         // Work that the handler has left running must stop before its messages can be delivered again.
         if (this.#hasFailed) this.#controller.abort(failedCallError());
         this.hasEnded = true;
@@ -131,13 +133,13 @@ export class BatchCall {
     const hadOutputs = this.members.some((member) =>
       hasOutputs(member, this.#marks.results.get(member.message)),
     );
-    // The call of an abandoned handler has failed already. A crash changes only how the messages are released.
-    const isUnfinished = this.hasEnded
+    // The call of an abandoned handler has failed already.
+    const hasUnfinished = this.hasEnded
       ? hadOutputs
       : this.members.some(({ message }) =>
-          isRepeat(actionFor(this.#deps.runner.returnEnd, { message, ...call }, false)),
+          isUnfinished(this.#deps.runner.returnEnd, { message, ...call }),
         );
-    if (!isUnfinished) return undefined;
+    if (!hasUnfinished) return undefined;
     const { reason } = this.#controller.signal;
     if (!this.hasEnded) this.span?.fail(reason);
     this.#deps.reportDiscarded(unfinishedError(reason, hadOutputs));

@@ -26,7 +26,7 @@ export class BatchMember extends ActiveHandler {
 
   /** Whether the message has been settled or cancelled, has lost its lease, or belongs to a worker that is stopping. */
   get isWithdrawn(): boolean {
-    return this.message.settled || this.abortReason !== undefined;
+    return this.message.settled || this.abortCause !== undefined;
   }
 
   override abort(reason: KQueueyError, cause: AbortCause): void {

@@ -216,12 +216,21 @@ export async function extend(
   const report = request.report && fromWorkerReport(request.report);
   if (report === undefined || request.entries.length > 0) checkBatchCount(request.entries.length);
   const entries = request.entries.map(
-    ({ receiptHandle, visibilityTimeoutMs, progress, keepDeadline, claim, runningMs }) => ({
+    ({
+      receiptHandle,
+      visibilityTimeoutMs,
+      progress,
+      keepDeadline,
+      claim,
+      stopping,
+      runningMs,
+    }) => ({
       receiptHandle,
       visibilityTimeoutMs: visibilityTimeoutMs ?? Number.NaN,
       ...(keepDeadline && { keepsDeadline: keepDeadline }),
       ...(progress !== undefined && { progress }),
       ...(claim && { isClaim: claim }),
+      ...(stopping && { isStopping: stopping }),
       ...(runningMs !== undefined && { runningMs }),
     }),
   );
@@ -233,12 +242,18 @@ export async function extend(
 function validateExtension({
   visibilityTimeoutMs,
   keepsDeadline,
+  isStopping,
 }: LeaseExtension): KQueueyError | undefined {
   const isMissing = Number.isNaN(visibilityTimeoutMs);
   if (keepsDeadline) {
     const text = "keep_deadline and visibility_timeout_ms are alternatives: set only one";
     return isMissing ? undefined : new KQueueyError("INVALID_ARGUMENT", text);
   }
+  if (isStopping)
+    return new KQueueyError(
+      "INVALID_ARGUMENT",
+      "stopping requires keep_deadline: set both or neither",
+    );
   return isMissing
     ? new KQueueyError("INVALID_ARGUMENT", "visibility_timeout_ms is missing")
     : outOfRange("visibility_timeout_ms", visibilityTimeoutMs, LIMITS.visibilityTimeoutMs);
@@ -264,6 +279,7 @@ export async function release(
     ...(entry.holdGroupMs > 0 && { holdGroupMs: entry.holdGroupMs }),
     ...(entry.batchCap > 0 && { batchCap: entry.batchCap }),
     ...(entry.crashed === true && { isCrash: entry.crashed }),
+    ...(entry.interrupted === true && { isInterrupted: entry.interrupted }),
   }));
   return executeValidEntries(
     entries,

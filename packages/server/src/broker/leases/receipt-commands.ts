@@ -12,6 +12,7 @@ import {
   encodeStoreTraces,
   FAILURE_BYTES_MAX,
   KEEP_DEADLINE,
+  KEEP_DEADLINE_STOPPING,
   STACK_BYTES_MAX,
 } from "@kqueuey/queue";
 import type { LeaseExtension, LeaseRelease } from "../broker.ts";
@@ -88,9 +89,11 @@ function jobExtension(entries: readonly LeaseExtension[]): ReceiptAction {
           progress = "",
           keepsDeadline,
           isClaim,
+          isStopping,
         } = entries[positions[i] ?? 0] ?? {};
+        const keep = isStopping ? KEEP_DEADLINE_STOPPING : KEEP_DEADLINE;
         return {
-          ms: keepsDeadline ? KEEP_DEADLINE : ms,
+          ms: keepsDeadline ? keep : ms,
           isFlagged: isClaim,
           progress: truncateText(progress),
           ...lease,
@@ -126,8 +129,15 @@ function usesJobControl({
   holdGroupMs = 0,
   isPostponed = false,
   useRetryPolicy = false,
+  isInterrupted,
 }: LeaseRelease): boolean {
-  return delayMs > RELAXED_LIMITS.delayMs.max || holdGroupMs !== 0 || isPostponed || useRetryPolicy;
+  return (
+    delayMs > RELAXED_LIMITS.delayMs.max ||
+    holdGroupMs !== 0 ||
+    isPostponed ||
+    useRetryPolicy ||
+    isInterrupted === true
+  );
 }
 
 /** Describes a release without job control. */
@@ -183,12 +193,14 @@ function jobRelease(entries: readonly LeaseRelease[]): ReceiptAction {
           isPostponed,
           batchCap,
           isCrash,
+          isInterrupted,
           holdGroupMs = 0,
         } = entryAt(positions[i]);
         return {
           ms: isFinal === true ? DEAD_LETTER_NOW : delayMs,
           usesRetryPolicy: useRetryPolicy === true,
           isFlagged: isCrash,
+          isInterrupted,
           isPostponed,
           batchCap,
           holdGroupMs,
@@ -208,7 +220,13 @@ function validateJobRelease({
   failure,
   isFinal,
   useRetryPolicy,
+  isInterrupted,
 }: LeaseRelease): KQueueyError | undefined {
+  if (isInterrupted && (isPostponed === true || isFinal === true || holdGroupMs > 0)) {
+    const text =
+      "interrupted excludes postpone, final and hold_group_ms: omit them, or omit interrupted";
+    return new KQueueyError("INVALID_ARGUMENT", text);
+  }
   if (
     isPostponed === true &&
     (failure !== undefined || isFinal === true || useRetryPolicy === true)
