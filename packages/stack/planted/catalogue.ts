@@ -268,6 +268,24 @@ export const STACK_BUGS: readonly StackBug[] = [
     replace: "return 0;",
     tuning: incident("poisonJob", 50, 3),
   }),
+  bug("stopping-worker-flags-no-lease", "interruptions", {
+    file: "client/src/worker/stopping-leases.ts",
+    find: "if (!message.isStarted) continue;",
+    replace: "continue;",
+    tuning: incident("deployments", 5_000),
+  }),
+  bug("interruption-is-not-counted", "interruptions", {
+    file: "client/src/leases/job-ending.ts",
+    find: 'countsInterruptions ? "releaseInterrupted"',
+    replace: 'false ? "releaseInterrupted"',
+    tuning: incident("provokedShutdowns", 50, 3),
+  }),
+  bug("outlasting-job-is-postponed", "outlasting-jobs", {
+    file: "client/src/worker/shutdown.ts",
+    find: "if (!countsInterruptions) deps.postponeLastAttempts();",
+    replace: "deps.postponeLastAttempts();",
+    tuning: incident("deployments", 5_000),
+  }),
   bug("renewal-thread-renews-nothing", "blocked-handlers", {
     file: "client/src/leases/standby-renewer.ts",
     find: "this.#renewOverdue();",

@@ -11,6 +11,8 @@ export const PROMISES = {
   attempts: "a worker that can reconnect before its lease ends uses attempts only for failed runs",
   "last-attempts": "a worker's job runs out of attempts only if it was claimed for a free handler",
   "poison-jobs": "a job that kills its process dead-letters no job that had three attempts left",
+  interruptions: "the first ten shutdowns that cut a job short use no attempt, and later ones do",
+  "outlasting-jobs": "a job that outlasts a shutdown keeps its group and its share of a limit",
   "blocked-handlers": "a handler that blocks its process makes no job fail or run again",
   outages: "an outage of the cluster makes no dead letter, and repeats no finished job",
   "long-jobs": "a long job outlasts a network stall that is short compared with its age",

@@ -15,6 +15,8 @@ export const INCIDENTS = [
   "longJobs",
   "refusedProducer",
   "competingFollowUps",
+  "deployments",
+  "provokedShutdowns",
 ] as const;
 
 /** The settings of an incident. Its script draws the remaining details from the run's seed. */
@@ -50,12 +52,14 @@ const DURATIONS_MS: Readonly<Record<(typeof INCIDENTS)[number], readonly number[
   longJobs: [400_000, 40_000, 40_000, 40_000, 120_000, 3_600_000],
   refusedProducer: [10_000],
   competingFollowUps: [300, 3_000],
+  deployments: [5_000],
+  provokedShutdowns: [50, 1_500],
 };
 
 /** The heartbeats of several nodes would make a longer job too expensive. */
 const CLUSTER_JOB_MS_MAX = 40_000;
 
-/** Returns the incident of a seed, if it has one. Any 70 consecutive seeds have every kind in every variant. */
+/** Returns the incident of a seed, if it has one. Any 90 consecutive seeds have every kind in every variant. */
 export function drawIncident(seed: number, nodes: number): IncidentPlan | undefined {
   if (seed % 10 === 9) {
     const queue = { isFifo: seed % 20 === 19, partitions: seed % 40 < 20 ? 1 : 3 };
@@ -73,9 +77,10 @@ export function drawIncident(seed: number, nodes: number): IncidentPlan | undefi
   const random = stream(seed, "incident plan");
   const kind = must(INCIDENTS[seed % INCIDENTS.length], "a kind of incident");
   const has = (trait: string) => variant === trait || (variant !== "plain" && random.chance(1, 4));
+  const endsProcesses = kind === "poisonJob" || kind === "provokedShutdowns";
   const durations = DURATIONS_MS[kind];
   // The variants take turns, so that few seeds cover all durations.
-  const turn = Object.values(VARIANTS).indexOf(variant) + Math.floor(seed / 70);
+  const turn = Object.values(VARIANTS).indexOf(variant) + Math.floor(seed / 90);
   const durationMs = must(durations[turn % durations.length], "a duration");
   return {
     kind,
@@ -83,8 +88,8 @@ export function drawIncident(seed: number, nodes: number): IncidentPlan | undefi
     partitions: has("partitioned") ? 3 : 1,
     batchSize: has("batches") ? 3 : 1,
     workers: random.pick([1, 1, 2]),
-    concurrency: random.pick(kind === "poisonJob" ? [4, 10] : [1, 2, 4]),
-    attempts: random.pick(kind === "poisonJob" ? [3, 3, 4] : [1, 1, 1, 2]),
+    concurrency: random.pick(endsProcesses ? [4, 10] : [1, 2, 4]),
+    attempts: random.pick(endsProcesses ? [3, 3, 4] : [1, 1, 1, 2]),
     durationMs: kind === "longJobs" && nodes > 1 ? CLUSTER_JOB_MS_MAX : durationMs,
   };
 }

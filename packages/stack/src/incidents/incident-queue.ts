@@ -6,6 +6,9 @@ import {
   type ClusterClient,
   type Message,
   type MessageContext,
+  type QueueAttributes,
+  type WorkerHandle,
+  type WorkOptions,
 } from "@kqueuey/client";
 import type { Check, Findings } from "../checks/findings.ts";
 import type { AppProcess } from "../cluster/app-process.ts";
@@ -35,7 +38,7 @@ export interface JobScript {
   readonly workMs: number;
   /** What the handler does about an abort. By default it throws at once. A batch follows its first job. */
   readonly reaction?: (typeof REACTIONS)[number];
-  onStart?(app: AppProcess): void;
+  onStart?(app: AppProcess, number: number): void;
   onFinish?(context: MessageContext, number: number): void;
 }
 
@@ -69,18 +72,28 @@ export class IncidentQueue {
   readonly name: string;
   readonly #deadLetters: string;
   readonly #incident: Incident;
+  readonly #options: WorkOptions;
+  readonly #workers = new Map<AppProcess, WorkerProcess & { readonly worker: WorkerHandle }>();
+  #hasGroupLimit = false;
 
-  constructor(incident: Incident, name: string) {
+  constructor(incident: Incident, name: string, options: WorkOptions = {}) {
+    this.#options = options;
     const suffix = incident.plan.isFifo ? ".fifo" : "";
     this.#incident = incident;
     this.name = name + suffix;
     this.#deadLetters = `${name}.dead${suffix}`;
   }
 
-  async create(visibilityTimeoutMs = this.#incident.random.pick([10_000, 30_000])): Promise<this> {
+  async create(
+    visibilityTimeoutMs = this.#incident.random.pick([10_000, 30_000]),
+    limits: Pick<QueueAttributes, "groupLimit"> = {},
+  ): Promise<this> {
+    this.#hasGroupLimit = limits.groupLimit !== undefined;
     const { isFifo, partitions, attempts } = this.#incident.plan;
     const attributes = { visibilityTimeoutMs, partitions, attempts, ...(isFifo && { fifo: FIFO }) };
-    await this.#incident.operator.createQueue(this.name, { attributes });
+    await this.#incident.operator.createQueue(this.name, {
+      attributes: { ...attributes, ...limits },
+    });
     return this;
   }
 
@@ -91,10 +104,10 @@ export class IncidentQueue {
       return { ...draw(), number: this.jobs.length + at, ...record };
     });
     this.jobs.push(...jobs);
-    const hasGroups = plan.isFifo || plan.partitions > 1;
+    const hasGroups = plan.isFifo || plan.partitions > 1 || this.#hasGroupLimit;
     const messages = jobs.map(({ number }) => ({
       body: String(number),
-      groupId: hasGroups ? `group-${number % GROUPS}` : undefined,
+      groupId: hasGroups ? groupOf(number) : undefined,
     }));
     await operator.queue(this.name).sendBatch(messages);
     return jobs;
@@ -115,11 +128,18 @@ export class IncidentQueue {
         : batchHandler((messages, batch) => this.#handle(app, messages, batch, batch.job), {
             maxMessages: plan.batchSize,
           });
-    client.queue(this.name).work(handler, {
+    const handle = client.queue(this.name).work(handler, {
+      ...this.#options,
       concurrency: plan.concurrency,
       onError: (error) => stack.log(`${app.name} reports ${String(error)}`),
     });
+    this.#workers.set(app, { ...worker, worker: handle });
     return worker;
+  }
+
+  /** Returns the client and the worker of a process. */
+  workerOf(app: AppProcess): WorkerProcess & { readonly worker: WorkerHandle } {
+    return must(this.#workers.get(app), "the worker of a process");
   }
 
   /** Waits until a handler has started. */
@@ -169,7 +189,7 @@ export class IncidentQueue {
     for (const { job, message } of runs) {
       stack.log(`${app.name} starts ${this.name} ${job.number}, attempt ${message.attempt}`);
       job.attempts.push(message.attempt ?? 0);
-      job.onStart?.(app);
+      job.onStart?.(app, job.number);
     }
     const { reaction = "throws" } = runs[0]?.job ?? {};
     const signal = reaction === "ignores" ? undefined : call.signal;
@@ -196,6 +216,11 @@ export class IncidentQueue {
   #jobOf(body: string): IncidentJob {
     return must(this.jobs[Number(body)], "the job of a message");
   }
+}
+
+/** Returns the message group of a job, in a queue whose jobs have groups. */
+export function groupOf(number: number): string {
+  return `group-${number % GROUPS}`;
 }
 
 /** Empties a queue, and returns the bodies in the order of their delivery. */

@@ -3,6 +3,7 @@ import { stream } from "@kqueuey/sim";
 import type { Findings } from "../checks/findings.ts";
 import type { StackCluster } from "../cluster/stack-cluster.ts";
 import { competingFollowUps } from "./competing-follow-ups.ts";
+import { deployments, provokedShutdowns } from "./deployments.ts";
 import type { IncidentPlan } from "./incident-plan.ts";
 import type { Incident } from "./incident-queue.ts";
 import { longJobs, longOutage } from "./outages.ts";
@@ -18,6 +19,8 @@ const SCRIPTS: Readonly<Record<IncidentPlan["kind"], (incident: Incident) => Pro
   longJobs,
   refusedProducer,
   competingFollowUps,
+  deployments,
+  provokedShutdowns,
   overload,
 };
 
