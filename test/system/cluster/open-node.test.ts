@@ -7,6 +7,7 @@ import { httpRequest } from "../harness/http-request.ts";
 import { Program } from "../harness/node-process.ts";
 import { until } from "../harness/until.ts";
 
+const TIMEOUT_MS = 15_000;
 const BOTH_CHOICES = /auth is required.*\n.*--auth all --access-keys-file.*\n.*--auth off/;
 
 /** Starts a node on all interfaces. The test still reaches it only through loopback. */
@@ -21,14 +22,20 @@ function statusesOf(url: string): Promise<number[]> {
     "content-type": "application/x-amz-json-1.0",
     "x-amz-target": "AmazonSQS.ListQueues",
   };
-  const post = (headers: Record<string, string>) => ({ method: "POST", headers, body: "{}" });
+  const signal = AbortSignal.timeout(TIMEOUT_MS);
+  const post = (headers: Record<string, string>) => ({
+    method: "POST",
+    headers,
+    body: "{}",
+    signal,
+  });
   const responses = [
     httpRequest(
       `${url}/kqueuey.v1.QueueService/ListQueues`,
       post({ "content-type": "application/json" }),
     ),
     httpRequest(url, post(sqs)),
-    httpRequest(`${url}/metrics`, {}),
+    httpRequest(`${url}/metrics`, { signal }),
   ];
   return Promise.all(
     responses.map((response) =>
@@ -75,7 +82,8 @@ test.for([0, 1])(
     expect((await secure.ended()).code, secure.output).toBe(0);
     startExposed(cluster, 3, `--edges=${edges}`);
     const isReady = async (): Promise<boolean> =>
-      (await httpRequest(`${cluster.url(3)}/readyz`, {})).status === 200;
+      (await httpRequest(`${cluster.url(3)}/readyz`, { signal: AbortSignal.timeout(TIMEOUT_MS) }))
+        .status === 200;
     await until(isReady, { what: "the node to be ready" });
     expect(await statusesOf(cluster.url(3))).toEqual([401, 400, 401]);
   },
