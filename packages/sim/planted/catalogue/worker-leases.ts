@@ -1,4 +1,4 @@
-/** Planted bugs in the claims of last attempts and in the grace after an outage. */
+/** Planted bugs in the claims of last attempts, in interruptions and in the grace after an outage. */
 import type { Plan } from "../../src/plan.ts";
 import { withClaims } from "../../src/plans/seed-plan.ts";
 import type { PlantedBug } from "../bug.ts";
@@ -47,6 +47,34 @@ export const WORKER_LEASE_BUGS: readonly PlantedBug[] = [
     caughtBy: ["counters", "job-state"],
     plan: withLastAttempts,
     seedsMax: 5,
+  },
+  {
+    name: "the-expiry-of-a-stopping-workers-lease-is-counted",
+    promise: "a job that outlasts a shutdown uses no attempt",
+    patches: [
+      {
+        file: "queue/src/apply/entries/housekeeping.ts",
+        find: "isStopping(page, position)",
+        replace: "false",
+      },
+    ],
+    caughtBy: ["counters", "job-state"],
+    plan: withLastAttempts,
+    seedsMax: 5,
+  },
+  {
+    name: "interruptions-are-unbounded",
+    promise: "after ten interruptions of a job, each further one is a crash",
+    patches: [
+      {
+        file: "queue/src/apply/leases/worker-leases.ts",
+        find: "if (count >= INTERRUPTIONS_MAX) return false;",
+        replace: "if (count >= INTERRUPTIONS_MAX) return true;",
+      },
+    ],
+    caughtBy: ["counters", "job-state"],
+    plan: withLastAttempts,
+    seedsMax: 10,
   },
   {
     name: "a-lease-expires-during-its-grace",

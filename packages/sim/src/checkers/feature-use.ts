@@ -31,6 +31,7 @@ const FEATURES: Readonly<Record<string, Evidence>> = {
   "earlier receipts": ({ rules }) => rules.earlierReceipts > 0,
   "last attempts of workers": hasGrant(({ worker }) => worker?.isLastAttempt === true),
   "lease graces": hasGrant(({ worker }) => (worker?.graces ?? 0) > 0),
+  interruptions: hasMessage(({ interruptions }) => interruptions > 0),
   "batch keys": ({ executions }) =>
     [...executions].some(
       ([key, all]) => isBatchKey(key) && all.some(({ outcome }) => outcome.kind === "sent"),

@@ -102,6 +102,11 @@ export class WorkloadContext {
     );
   }
 
+  /** Whether workers report their shutdowns. */
+  get hasInterruptions(): boolean {
+    return this.plan.hasClaims === true && this.level >= firstLevelWith("countsInterruptions");
+  }
+
   get allowsPartitions(): boolean {
     return this.level >= PARTITIONS_LEVEL;
   }

@@ -46,6 +46,7 @@ export interface Release {
   readonly ms: number | undefined;
   readonly usesRetryPolicy: boolean;
   readonly isPostponed: boolean;
+  readonly isInterrupted?: boolean;
   readonly holdGroupMs: number;
   readonly failure: string;
 }

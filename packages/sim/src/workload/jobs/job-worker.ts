@@ -2,7 +2,7 @@
  * A simulated consumer that uses job control. It reports progress, releases messages with a backoff or a hold of their
  * group, and acknowledges them with results and follow-up messages. Occasionally it is late or abandons a message.
  */
-import { firstLevelWith, KEEP_DEADLINE } from "@kqueuey/queue";
+import { firstLevelWith, KEEP_DEADLINE, KEEP_DEADLINE_STOPPING } from "@kqueuey/queue";
 import { type HeldReceipt, type Request, receiveRequest, settleRequest } from "../commands.ts";
 import { type Client, happens, type WorkloadContext } from "../context.ts";
 import { receiptsOf } from "../worker.ts";
@@ -15,6 +15,9 @@ import {
   slowDeleteRequest,
 } from "./job-requests.ts";
 
+/** Every delivery of one message in this many is interrupted, so that the message exceeds the limit. */
+const PROVOKING_EVERY = 13;
+const INTERRUPT_EVERY = 11;
 const WORK_MS = [0, 10, 40, 150];
 const EXTENSIONS_MS = [0, 100, 600];
 const HOLDS_MS = [50, 400, 1_200];
@@ -52,7 +55,8 @@ export class JobWorker {
         for (const held of receiptsOf(queue, result)) {
           const receipt = { isFlagged: context.isFlagged(held.token), ...held };
           const workMs = this.#happens(context.plan.rates.late) ? LATE_MS : random.pick(WORK_MS);
-          context.later(workMs, () => this.#work(receipt));
+          if (this.#isInterrupted(receipt)) this.#interrupt(receipt);
+          else context.later(workMs, () => this.#work(receipt));
         }
         context.later(random.pick(WORK_MS), () => this.run());
       },
@@ -84,6 +88,41 @@ export class JobWorker {
     context.submit(this.#client, progressRequest(receipt, extension, ids.next()), () =>
       context.later(random.pick(WORK_MS), finish),
     );
+  }
+
+  /** The numbers of a lease decide, so that no draw is needed. */
+  #isInterrupted({ sequence, token }: HeldReceipt): boolean {
+    const { hasInterruptions, isWellBehaved } = this.#context;
+    const isChosen = sequence % PROVOKING_EVERY === 0 || token % INTERRUPT_EVERY === 0;
+    return isChosen && hasInterruptions && !isWellBehaved;
+  }
+
+  /** Flags the lease as a stopping worker does. The job then outlasts the shutdown, goes on, or is cut short. */
+  #interrupt(receipt: HeldReceipt): void {
+    const context = this.#context;
+    const { random, ids } = this.#client;
+    const flag = { ms: KEEP_DEADLINE_STOPPING, progress: "" };
+    context.submit(this.#client, progressRequest(receipt, flag, ids.next()), () => {
+      const ending = random.between(0, 9);
+      if (ending === 0) return;
+      if (ending === 1) {
+        this.#work(receipt);
+        return;
+      }
+      const release = {
+        ms: random.pick(DELAYS_MS),
+        usesRetryPolicy: random.chance(1, 2),
+        isPostponed: false,
+        isInterrupted: true,
+        holdGroupMs: 0,
+        failure: random.pick(FAILURES),
+      };
+      context.submit(
+        this.#client,
+        releaseJobRequest(receipt, release, ids.next()),
+        () => undefined,
+      );
+    });
   }
 
   #revive(receipt: HeldReceipt, done: () => void): void {
