@@ -11,7 +11,10 @@ export interface StackBug extends Bug {
   readonly tuning:
     | Partial<
         WorkloadPlan &
-          Pick<StackPlan, "faults" | "secured" | "flood" | "unique" | "incident" | "cacheCap">
+          Pick<
+            StackPlan,
+            "faults" | "secured" | "flood" | "unique" | "importPartitions" | "incident" | "cacheCap"
+          >
       >
     | undefined;
 }
@@ -162,6 +165,19 @@ export const STACK_BUGS: readonly StackBug[] = [
     find: "if (job !== undefined && isSuccessor(page, position)) {",
     replace: "if (false) {",
     tuning: { features: ["history", "slots", "slowJobs"] },
+  }),
+  bug("purge-keeps-its-keys", "purged-keys", {
+    file: "queue/src/apply/dedup/purged-keys.ts",
+    find: "return isPurged ? hash : undefined;",
+    replace: "return undefined;",
+    tuning: { senders: [], importPartitions: 1 },
+  }),
+  bug("purge-frees-a-key-for-its-own-retry", "purged-keys", {
+    file: "queue/src/views/messages/keyed-batch-view.ts",
+    find: "!earlier && isKeyHash(hash) ? messageOfRecord(record) : undefined;\n    const isFree = original !== undefined && wasCancelledBefore(core, original, marker);",
+    replace:
+      "messageOfRecord(record);\n    const isFree = original !== undefined && wasCancelledBefore(core, original, new Uint8Array(16));",
+    tuning: { senders: [], importPartitions: 1 },
   }),
   bug("running-job-frees-its-unique-slot", "unique-jobs", {
     file: "queue/src/apply/messages/slot-precedence.ts",

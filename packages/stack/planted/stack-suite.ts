@@ -26,13 +26,15 @@ export const STACK_SUITE: Suite<StackBug, StackPlan> = {
   workerFile: new URL("trial-worker.ts", import.meta.url),
   planOf({ tuning, caughtBy }, seed) {
     if (tuning === undefined) return planOfSeed(seed, { cluster: false });
-    const { faults = [], secured = false, flood, unique, incident, cacheCap, ...changes } = tuning;
+    const { faults = [], secured = false, flood, unique, importPartitions, ...rest } = tuning;
+    const { incident, cacheCap, ...changes } = rest;
     const workload = { ...SMALL_WORKLOAD, seed, ...changes };
     const plan = { ...PLAIN_CLUSTER, seed, secured, workload, faults, faultyMs: 2_000 };
     if (incident !== undefined) return withIncident({ ...plan, faultyMs: 1 }, incident);
     if (cacheCap !== undefined) return { ...plan, cacheCap, faultyMs: 1 };
     if (caughtBy.includes("holders")) return { ...plan, checksHolders: true };
     if (unique !== undefined) return { ...plan, unique };
+    if (importPartitions !== undefined) return { ...plan, importPartitions };
     return flood === undefined ? plan : withFlood(plan, flood);
   },
   shrink: (plan, firstFailing) => shrink(plan, firstFailing, STACK_SIMULATOR.simplifications),

@@ -29,6 +29,7 @@ export const PROMISES = {
   "duplicate-ids": "a duplicate names a job that was live in its slot during the call",
   "free-slots": "a unique send or follow-up is stored if its slot is free",
   "retried-duplicates": "the retry of a duplicate stores nothing, and names the same job",
+  "purged-keys": "a purge frees the keys of its messages, but not for a retry of their own send",
   "in-flight-limits": "the handlers with valid leases stay within the concurrency limits",
   "rate-limit": "handlers start no faster than the rate limit allows",
   "topic-copies": "a publish reaches every matching subscription once, or none if it failed",

@@ -9,6 +9,7 @@ import {
   planOfSeed,
   type StackPlan,
   withBystander,
+  withCorrectedImports,
   withIncident,
   withLowCaps,
   withRenewalThreads,
@@ -26,7 +27,9 @@ export const STACK_SIMULATOR: Simulator<StackPlan> = {
   planOfSeed: (...draw) => ({
     checksHolders: true,
     ...withIncident(
-      withRenewalThreads(withUniqueJobs(withBystander(withLowCaps(planOfSeed(...draw))))),
+      withRenewalThreads(
+        withCorrectedImports(withUniqueJobs(withBystander(withLowCaps(planOfSeed(...draw))))),
+      ),
     ),
   }),
   sample: { ...PLAIN_CLUSTER, sizes: REQUIRED_SIZES, workload: PLAIN_WORKLOAD, faultyMs: 0 },
@@ -37,6 +40,7 @@ export const STACK_SIMULATOR: Simulator<StackPlan> = {
     simplerNodes,
     simplerWorkloads,
     simplerUniqueJobs,
+    ({ importPartitions, ...plan }) => (importPartitions === undefined ? [] : [plan]),
     ({ cacheCap, ...plan }) => (cacheCap === undefined ? [] : [plan]),
   ],
   describeSize: ({ nodes, faults, workload: { workers, features } }) =>
@@ -47,6 +51,7 @@ export const STACK_SIMULATOR: Simulator<StackPlan> = {
     ...INCIDENTS,
     ...CAP_FEATURES,
     ...["bystander", "memoryFlood", "diskFlood", "refusedSends"],
+    "correctedImports",
     "ownAcknowledgements",
     "earlyReturns",
     "namedHolders",

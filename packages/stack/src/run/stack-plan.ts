@@ -49,6 +49,8 @@ export interface StackPlan extends ClusterPlan {
   /** A flood follows once the workload has drained. */
   readonly flood?: FloodPlan;
   readonly unique?: UniquePlan;
+  /** The number of partitions of a queue whose imports are purged and corrected. */
+  readonly importPartitions?: number;
   /** An incident ends the run. */
   readonly incident?: IncidentPlan;
 }
@@ -146,6 +148,12 @@ export function withUniqueJobs(plan: StackPlan): StackPlan {
   if (plan.seed % 2 === 0) return plan;
   const partitions = stream(plan.seed, "unique plan").pick([[1], [1], [3], [1, 2], [2, 3, 1]]);
   return { ...plan, unique: { partitions } };
+}
+
+/** Adds the corrected imports to some even seeds, whose nodes have enough memory to keep every key. */
+export function withCorrectedImports(plan: StackPlan): StackPlan {
+  if (plan.seed % 10 !== 4 && plan.seed % 10 !== 6) return plan;
+  return { ...plan, importPartitions: stream(plan.seed, "imports").pick([1, 3]) };
 }
 
 /** Gives the workers of most seeds their renewal threads, and blocks some of their main threads. */

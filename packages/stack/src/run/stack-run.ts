@@ -1,4 +1,5 @@
 /** Runs the job workload on a simulated cluster under the faults of a plan, and then heals and drains the cluster. */
+
 import {
   type AccessKey,
   decodeErrorPayload,
@@ -15,6 +16,7 @@ import type { Application } from "../workload/ports.ts";
 import { changeKey, setUpKeys } from "./access-keys.ts";
 import { awsPortsOf } from "./aws-ports.ts";
 import { Bystander } from "./bystander.ts";
+import { runCorrectedImports } from "./corrected-imports.ts";
 import { runFlood } from "./flood.ts";
 import { LeaseTap } from "./lease-tap.ts";
 import { useManyQueues } from "./many-queues.ts";
@@ -100,6 +102,11 @@ class StackRun {
     if (unique !== undefined) await uniqueJobs?.start(unique);
     await load.start();
     void this.#tap.watchNodes();
+    const { importPartitions: partitions } = this.#plan;
+    const importsEndMs = stack.nowMs + faultyMs;
+    const isRunning = (): boolean => stack.nowMs < importsEndMs;
+    const imports =
+      partitions && runCorrectedImports(stack, load.findings, { partitions, isRunning });
     const checking = this.#plan.checksHolders === true ? load.checkHolders() : undefined;
     for (const fault of faults) if (fault.atMs < faultyMs) void this.#inject(load, fault);
     await stack.sleep(faultyMs);
@@ -108,7 +115,7 @@ class StackRun {
     // Healing would cut short the outages of workers, whose lengths are drawn relative to their leases.
     await stack.until(() => stack.nowMs >= this.#refusedUntilMs);
     await stack.heal();
-    await Promise.all([load.drain(DRAIN_MS), uniqueJobs?.drain(), checking]);
+    await Promise.all([load.drain(DRAIN_MS), uniqueJobs?.drain(), checking, imports]);
     if (flood !== undefined) await runFlood(stack, flood, load.findings);
     await bystander?.stop();
     this.#tap.stopWatching();
