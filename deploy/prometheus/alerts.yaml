@@ -211,6 +211,14 @@ groups:
         annotations:
           summary: 'Queue {{ reReplaceAll "[.]dead" "" $labels.queue }} has {{ $value }} dead letters.'
           description: 'Inspect them with `kqueuey dlq list {{ reReplaceAll "[.]dead" "" $labels.queue }}`, fix the cause, and then run `kqueuey dlq redrive`.'
+      - alert: KQueueyDeadLettersPileUp
+        # A dead letter with a short failure reason takes about 700 bytes.
+        expr: 700 * sum by (job, cluster, namespace, service) (max by (job, cluster, namespace, service, queue, partition) (kqueuey_queue_dead_letters)) / min by (job, cluster, namespace, service) (kqueuey_job_memory_limit_bytes) > 0.25
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Dead letters take about {{ $value | humanizePercentage }} of the memory budget."
+          description: "From 80 %, their sources refuse sends. Redrive or purge them, or let them expire with `kqueuey queue set QUEUE.dead --retention 14d`."
       - alert: KQueueyMessagesInTransit
         expr: max by (job, cluster, namespace, service, queue) (kqueuey_queue_in_transit_oldest_seconds) > 60
         for: 1m
@@ -236,7 +244,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: Messages outlived their retention period and were deleted without being acknowledged.
-          description: "The log event `messages.expired` names the queues. Run more workers, lengthen the retention period, or set `attempts` to keep failing messages as dead letters."
+          description: "The log event `messages.expired` names the queues. Run more workers, turn the retention off, or set `attempts` to keep failing messages as dead letters."
       - alert: KQueueyEarlyEvictions
         expr: max by (job, cluster, namespace, service, kind) (increase(kqueuey_early_evictions_total{kind!="history"}[30m])) > 0
         labels: { severity: warning }

@@ -2,6 +2,7 @@
 import {
   ATTRIBUTES,
   type Attribute,
+  defaultAttempts,
   excludedBy,
   FAIRNESS_DEFAULTS,
   formatDurationRange,
@@ -34,13 +35,14 @@ function descriptionOf({ type, label, description }: Attribute): string {
 function valuesOf(row: Attribute): string {
   if (row.type === "compound") return "an object";
   if (row.type === "flag") return "true or false";
-  const range = row.within === "jobs" ? rangeWhenOn(row.range) : row.range;
+  const range = row.off === 0 ? rangeWhenOn(row.range) : row.range;
   if (row.type === "duration") return formatDurationRange(range);
   return `from ${formatNumber(row.type, range.min)} to ${formatNumber(row.type, range.max)}`;
 }
 
 function defaultOf(row: Attribute): string {
-  if ("default" in row) return formatNumber(row.type, row.default);
+  if (row.name === "attempts") return `${defaultAttempts(false)}, and off in a FIFO queue`;
+  if ("default" in row && row.default !== row.off) return formatNumber(row.type, row.default);
   const { inFlightMin, inFlightPercent } = FAIRNESS_DEFAULTS;
   return row.name === "fairness" ? `${inFlightMin} in flight and ${inFlightPercent} %` : "off";
 }

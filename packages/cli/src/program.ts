@@ -116,10 +116,7 @@ function buildProgram(context: CliContext, loaded?: ReadonlyMap<string, AddComma
   const queue = program
     .command("queue")
     .summary("create, inspect, change and delete queues")
-    .addHelpText(
-      "after",
-      exampleText(["kqueuey queue create orders --attempts 5", "kqueuey queue list"]),
-    );
+    .addHelpText("after", exampleText(["kqueuey queue create orders", "kqueuey queue list"]));
   for (const add of [
     addQueueCreate,
     addQueueList,

@@ -62,7 +62,7 @@ export function createRootCommand(context: CliContext): Command {
         "after",
         exampleText([
           "kqueuey dev --nodes 1",
-          "kqueuey queue create orders --attempts 5",
+          "kqueuey queue create orders",
           'kqueuey send orders "hello"',
           "kqueuey work orders -- cat",
         ]),

@@ -151,12 +151,12 @@ test("queues and move tasks can be created, listed, changed and removed", async 
   expect(attributes).toMatchObject({ visibilityTimeoutMs: 1_000, delayMs: 5 });
   expect(attributes.deadLetter).toBeUndefined();
   expect((await client.describeQueue("dead")).tags).toEqual({ team: "a" });
-  expect(await client.listQueues({ limit: 2 })).toEqual({
-    queues: ["dead", "orders"],
+  expect(await client.listQueues({ limit: 3 })).toEqual({
+    queues: ["dead", "dead.dead", "orders"],
     nextAfter: "orders",
   });
   expect(await client.listQueues({ after: "orders" })).toEqual({
-    queues: ["q"],
+    queues: ["q", "q.dead"],
     nextAfter: undefined,
   });
   expect(await client.listQueues({ prefix: "or" })).toMatchObject({ queues: ["orders"] });

@@ -25,7 +25,7 @@ test("listQueueFigures returns the same page as listQueueStats", async () => {
   const { client, jobs } = await start();
   await jobs.sendBatch(["a", "b"]);
   const page = await client.listQueueStats({ search: "job" });
-  expect(page.queues).toMatchObject([{ name: "jobs", available: 2 }]);
+  expect(page.queues).toMatchObject([{ name: "jobs", available: 2 }, { name: "jobs.dead" }]);
   expect(await client.listQueueFigures({ search: "job" })).toEqual(page);
 });
 

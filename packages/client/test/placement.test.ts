@@ -53,7 +53,7 @@ describe.each([1, 3])("on %i nodes", (nodes) => {
 });
 
 test("the age of a queue includes an old dead letter that arrived after a newer message", async () => {
-  const { kq, client, queue } = await startJobCluster({ deadLetter });
+  const { kq, client, queue } = await startJobCluster({ deadLetter, retentionMs: 60_000 });
   await queue.send("old");
   await queue.receive({ visibilityTimeoutMs: 10_000 });
   await kq.advance("9s");

@@ -118,7 +118,7 @@ export function checkGroups(evidence: Evidence): Verdict {
   };
 }
 
-/** Names a job that keeps failing in a queue without `attempts`, where it runs until its retention period ends. */
+/** Names a job that keeps failing in a queue without `attempts`, where nothing but a retention period ends it. */
 export function checkEndlessRetries(evidence: Evidence): Verdict {
   const { queue, work, messages = [] } = evidence;
   // A job whose current attempt has lasted long has got past its error.
@@ -131,6 +131,6 @@ export function checkEndlessRetries(evidence: Evidence): Verdict {
     kind: "retrying",
     cause: "a job keeps failing, and the queue has no limit on attempts",
     facts: `job ${job.id} has had ${formatCount(job.receiveCount)} attempts${job.lastFailure ? `: ${job.lastFailure}` : ""}`,
-    next: `fix the error, and let such jobs become dead letters: kqueuey queue set ${queue} --attempts 5`,
+    next: `fix the error, and let such jobs become dead letters: kqueuey queue set ${queue} --attempts 25`,
   };
 }

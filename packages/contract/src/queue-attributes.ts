@@ -13,7 +13,7 @@ import { JOB_LIMITS } from "./job-limits.ts";
 import { type Range, RELAXED_LIMITS } from "./limits.ts";
 import type { QueueFeature } from "./queue-features.ts";
 
-/** The attributes within `jobs`. Each is off by default, and 0, false or an empty value turns it off again. */
+/** The attributes within `jobs`. The value 0, false or an empty value turns one off. */
 export type JobAttributeName = Exclude<keyof JobAttributes, keyof Message>;
 /** The name of any queue attribute. */
 export type AttributeName =
@@ -116,13 +116,13 @@ export const QUEUE_ATTRIBUTES: { readonly [Name in AttributeName]: AttributeRow<
     type: "duration",
     range: RELAXED_LIMITS.retentionMs,
     off: 0,
-    default: 345_600_000,
+    default: 0,
     sqs: "MessageRetentionPeriod",
     yaml: "retention",
     flag: "--retention",
-    help: "how long a message is kept: 1m to 49d (the SQS API allows 14d)",
+    help: "delete messages after this period, even unprocessed ones: 1m to 49d, or off",
     label: "Retention",
-    description: "Messages are deleted after this period.",
+    description: "Messages are deleted after this period, even if no worker has processed them.",
   },
   maximumMessageBytes: {
     type: "size",
@@ -265,7 +265,7 @@ export const QUEUE_ATTRIBUTES: { readonly [Name in AttributeName]: AttributeRow<
     sqs: "KQueuey.Attempts",
     yaml: "attempts",
     flag: "--attempts",
-    help: "dead-letter a message after this many deliveries; needs no second queue",
+    help: "dead-letter a message after this many deliveries, or off; a new standard queue has 25",
     label: "Attempts",
     description:
       "A message becomes a dead letter after this many deliveries. No second queue is needed.",

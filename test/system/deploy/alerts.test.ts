@@ -66,6 +66,17 @@ const SITUATIONS: readonly (readonly [string, readonly Metrics[], readonly strin
     ["KQueueyDeadLetters"],
   ],
   [
+    "dead letters that take a third of the memory budget",
+    [
+      {
+        ...LEADER,
+        'kqueuey_queue_dead_letters queue="q"': "1000x30",
+        kqueuey_job_memory_limit_bytes: "2100000x30",
+      },
+    ],
+    ["KQueueyDeadLetters", "KQueueyDeadLettersPileUp"],
+  ],
+  [
     "a message that is stuck in transit",
     [{ ...LEADER, 'kqueuey_queue_in_transit_oldest_seconds queue="q"': "90x30" }],
     ["KQueueyMessagesInTransit"],

@@ -45,7 +45,7 @@ Web console: ${url}/console
 ${declaredText(facts, flag)}
 Create a queue that tries each job five times, and send a first job:
 
-  ${program} queue create hello --attempts 5${flag}
+  ${program} queue create hello${flag}
   ${program} send hello "hi"${flag}
   ${program} receive hello --ack${flag}
 

@@ -3,6 +3,7 @@
  * that existing configurations apply, but it does not encrypt messages.
  */
 import type { ClusterClient } from "@kqueuey/client";
+import { ownerOfManagedQueue } from "@kqueuey/contract";
 import { formatCount } from "../render/table.ts";
 import { type Finding, formatNames } from "./finding.ts";
 
@@ -24,7 +25,9 @@ export async function checkQueueEncryption(
   // `checkQueues` reports why the queues cannot be listed.
   if (page === undefined) return [];
   const described: Described[] = [];
-  const remaining = page.queues.values();
+  // The cluster creates a managed dead-letter queue without encryption attributes.
+  const names = page.queues.filter((name) => ownerOfManagedQueue(name) === undefined);
+  const remaining = names.values();
   const describe = async (): Promise<void> => {
     for (const name of remaining) {
       const queue = await client.describeQueue(name, { signal }).catch(() => undefined);
@@ -33,7 +36,7 @@ export async function checkQueueEncryption(
   };
   await Promise.all(Array.from({ length: CONCURRENT_READS_MAX }, describe));
   const findings = encryptionFindings("queues", described);
-  if (page.nextAfter === undefined && described.length === page.queues.length) return findings;
+  if (page.nextAfter === undefined && described.length === names.length) return findings;
   const what = `only ${formatCount(described.length)} of the queues were checked for encryption attributes`;
   return [...findings, { severity: "ok", where: "queues", what, next: "kqueuey export" }];
 }

@@ -28,6 +28,7 @@ export function scalarPairs(
 }
 
 function formatValue({ name, type }: ScalarAttribute, attributes: QueueAttributes): string {
+  if (name === "retentionMs" && attributes[name] === 0) return "off";
   if (name !== "deadLetterExpired") return FORMATS[type](Number(attributes[name]));
   return attributes.deadLetter === undefined
     ? "deleted until the queue has a dead-letter queue"

@@ -43,13 +43,14 @@ test("a redrive is cancelled by the name of its queue", async () => {
 });
 
 test("a dead-letter queue can be redriven by its own name, but live messages cannot be sent elsewhere", async () => {
-  const cluster = await startJobCluster();
+  const cluster = await startJobCluster({ attempts: 0 });
   const { kq, client } = cluster;
   await expect(client.redrive("q", { destination: "other" })).rejects.toThrow("no dead letters");
   await client.setQueueAttributes("q", SHARED);
   await deadLetter(cluster, "q", ["a"]);
-  await client.redrive("other");
+  const { taskId } = await client.redrive("other");
   await kq.until(async () => (await textsIn(client, "q")).includes("a"));
+  expect(await client.listRedrives("other")).toMatchObject([{ taskId }]);
 });
 
 test("purging dead letters keeps the queue's live messages", async () => {
@@ -60,7 +61,8 @@ test("purging dead letters keeps the queue's live messages", async () => {
   expect(await client.purgeDeadLetters("q")).toEqual({ deleted: 2 });
   expect(await client.purgeDeadLetters("q")).toEqual({ deleted: 0 });
   expect(await textsIn(client, "q")).toEqual(["live"]);
-  await expect(client.purgeDeadLetters("other")).rejects.toThrow("no dead letters");
+  await client.createQueue("endless", { attributes: { attempts: 0 } });
+  await expect(client.purgeDeadLetters("endless")).rejects.toThrow("no dead letters");
 });
 
 test("the dead letters that remain after attempts is turned off can be redriven and purged", async () => {
@@ -104,7 +106,7 @@ test("ensureQueue is idempotent for attempts with a named dead-letter queue", as
 });
 
 test("a queue without a dead-letter queue has nothing to redrive", async () => {
-  const { client } = await startJobCluster();
+  const { client } = await startJobCluster({ attempts: 0 });
   await expect(client.startMoveTask("q", { deadLetters: true })).rejects.toThrow(
     "neither attempts nor",
   );

@@ -1,5 +1,6 @@
 /** Redrives and purges the dead letters of one queue, given that queue's own name. */
 import {
+  defaultAttempts,
   KQueueyError,
   managedQueueNameOf,
   ownerOfManagedQueue,
@@ -33,7 +34,38 @@ export async function redriveQueueOf(
   name: string,
   options: CallOptions,
 ): Promise<string> {
-  return (await findDeadLetterQueue(admin, name, options)) ?? name;
+  const queue = await findDeadLetterQueue(admin, name, options);
+  if (queue === undefined) return name;
+  const isManaged = queue === managedQueueNameOf(name);
+  return isManaged && (await isNamedDeadLetterQueue(admin, name, options)) ? name : queue;
+}
+
+/**
+ * Whether a queue with a managed queue stores the dead letters of others, and has none of its own. A user creates such
+ * a queue without options, so it has the default attempts although no job runs in it.
+ */
+async function isNamedDeadLetterQueue(
+  admin: Admin,
+  name: string,
+  options: CallOptions,
+): Promise<boolean> {
+  const { attributes } = await admin.describeAttributes(name, options);
+  if (attributes.attempts !== defaultAttempts(false)) return false;
+  const managed = managedQueueNameOf(name);
+  const { available, inFlight, delayed } = await admin.describeQueue(managed, options);
+  if (available + inFlight + delayed > 0) return false;
+  if ((await admin.listMoveTasks(managed, options)).length > 0) return false;
+  // A finished redrive may have emptied the queue.
+  if ((await admin.listMoveTasks(name, options)).length > 0) return true;
+  const query = { queue: name, state: "all", limit: 1, bodyBytes: 0 };
+  try {
+    const { messages } = await admin.exchange("peekMessages", query, options);
+    return messages[0]?.deadLetterSource !== undefined;
+  } catch (error) {
+    // The managed queue is empty, so only a task on the queue itself can have an effect.
+    if (KQueueyError.is(error) && error.code === "ACCESS_DENIED") return true;
+    throw error;
+  }
 }
 
 /** Starts to move the dead letters of `source`. Returns the id of the task, and the queue to which it belongs. */

@@ -72,7 +72,7 @@ test("job control calls fail with UNSUPPORTED on an earlier node, and other send
   await Promise.all(calls.map((call) => expect(call).rejects.toMatchObject(UNSUPPORTED)));
   await plain;
   expect(await textsIn(client, "q")).toEqual(["plain"]);
-  expect((await client.listQueues()).queues).toEqual(["other", "q"]);
+  expect((await client.listQueues()).queues).toEqual(["other", "other.dead", "q", "q.dead"]);
 });
 
 test("a worker on an earlier cluster reports a hold and a long delay, and retries after 15 minutes", async () => {

@@ -11,7 +11,7 @@ test("a worker reads the queue's retry policy with the queue's defaults, and the
   const messages = await queue.receive();
   const secondDelay = (retry: RetryDelays) => messages.map(retryDelaysOf({ retry }, () => 0.5));
   expect(secondDelay({ initialMs: 600_000 })).toEqual([1_080_000]);
-  expect(secondDelay({ first: 600_000 })).toEqual([600_000]);
+  expect(secondDelay({ first: 600_000 })).toEqual([1_200_000]);
   expect(secondDelay({ initialMs: 100, factor: 9, maxMs: 400, jitterPercent: 50 })).toEqual([300]);
   expect(secondDelay({ first: 100, factor: 9, max: 400, jitter: 0.5 })).toEqual([300]);
   expect(() => secondDelay({ initialMs: 1, first: 2 })).toThrow(

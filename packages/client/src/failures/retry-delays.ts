@@ -1,11 +1,17 @@
 /** Computes the exponential backoff before a failed message is redelivered. */
-import { isRecord, JOB_LIMITS, KQueueyError, retryWithDefaults } from "@kqueuey/contract";
+import {
+  isRecord,
+  JOB_LIMITS,
+  KQueueyError,
+  RETRY_DEFAULTS,
+  retryWithDefaults,
+} from "@kqueuey/contract";
 import type { Message, RetryDelays, WorkOptions } from "../api/types.ts";
 import { checkedLater, checkRange, invalidValue, type RulesOf } from "../validation/arguments.ts";
 import { warnUnknownOptions } from "../validation/unknown-options.ts";
 
 const FIRST_MS = 1_000;
-const LONGEST_MS = 300_000;
+const LONGEST_MS = RETRY_DEFAULTS.maxMs;
 const FACTOR = 2;
 const FACTOR_MAX = 1_000;
 /** Caps the exponent, which avoids overflow. Any practical factor has reached the maximum delay by then. */

@@ -3,6 +3,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { startTestCluster } from "../testing/start-test-cluster.ts";
 
 const DAY_MS = 86_400_000;
+const retentionMs = 4 * DAY_MS;
 
 test.each([
   [1, 1],
@@ -13,9 +14,9 @@ test.each([
     const kq = await startTestCluster({ nodes });
     onTestFinished(() => kq.stop());
     const client = kq.client();
-    await client.ensureQueue("dead");
+    await client.ensureQueue("dead", { attributes: { retentionMs } });
     const deadLetter = { queue: "dead", maximumReceives: 1 };
-    await client.ensureQueue("q", { attributes: { partitions, deadLetter } });
+    await client.ensureQueue("q", { attributes: { partitions, deadLetter, retentionMs } });
     const queue = client.queue("q");
     const delayMs = 90 * DAY_MS;
     await queue.send("step");
@@ -47,7 +48,7 @@ test("a delay can be 366 days, and a job that is brought forward is retained fro
   const kq = await startTestCluster();
   onTestFinished(() => kq.stop());
   const client = kq.client();
-  await client.ensureQueue("q");
+  await client.ensureQueue("q", { attributes: { retentionMs } });
   const queue = client.queue("q");
   await expect(queue.send({ body: "a", delayMs: 366 * DAY_MS + 1 })).rejects.toThrow("delayMs");
   await queue.send({ body: "a", key: "k", delayMs: 366 * DAY_MS });

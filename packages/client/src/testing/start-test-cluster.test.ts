@@ -239,6 +239,6 @@ test("a request that is delayed while the clock is stopped does not hang", async
   const client = kq.client();
   await client.createQueue("q");
   await kq.advance("1s");
-  expect((await client.listQueues()).queues).toEqual(["q"]);
+  expect((await client.listQueues()).queues).toEqual(["q", "q.dead"]);
   await kq.stop();
 });

@@ -167,7 +167,7 @@ test("on an older cluster, a message that is redelivered after its dead-letter c
 test("without a dead-letter queue, a DeadLetter is retried and onError explains why", async () => {
   const kq = await startTestCluster();
   const client = kq.client();
-  await client.createQueue("jobs");
+  await client.createQueue("jobs", { attributes: { attempts: 0 } });
   await client.queue("jobs").send("x");
   const errors: string[] = [];
   let attempts = 0;

@@ -9,7 +9,7 @@ import { jobChangesIn } from "./job-attributes.ts";
 
 /** Each line has a form and the user's input, and after "=>" the error or the changes. */
 const CASES = `
-new => {"visibilityTimeoutMs":30000,"delayMs":0,"retentionMs":345600000,"receiveWaitMs":0}
+new => {"visibilityTimeoutMs":30000,"delayMs":0,"receiveWaitMs":0}
 edit => {}
 edit visibilityTimeoutMs=-0.001&visibilityTimeoutMs-unit=s => "Visibility timeout must be from 0 s to 12 h."
 edit visibilityTimeoutMs=0&visibilityTimeoutMs-unit=s => {"visibilityTimeoutMs":0}
@@ -27,7 +27,7 @@ edit retentionMs=59.999&retentionMs-unit=s => "Retention must be from 1 min to 4
 edit retentionMs=60&retentionMs-unit=s => {"retentionMs":60000}
 edit retentionMs=4294967.295&retentionMs-unit=s => {"retentionMs":4294967295}
 edit retentionMs=4294967.296&retentionMs-unit=s => "Retention must be from 1 min to 49 d 17 h."
-edit retentionMs=&retentionMs-unit=s => "Retention must be a number, such as 30."
+edit retentionMs=&retentionMs-unit=s => {}
 edit retentionMs=x&retentionMs-unit=s => "Retention must be a number, such as 30."
 edit receiveWaitMs=-0.001&receiveWaitMs-unit=s => "Receive wait must be from 0 s to 20 s."
 edit receiveWaitMs=0&receiveWaitMs-unit=s => {}

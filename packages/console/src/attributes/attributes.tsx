@@ -2,12 +2,14 @@
 import {
   BASIC_SCALARS,
   type BasicScalar,
+  defaultAttempts,
   differingAttributes,
   JOB_SCALARS,
   type OptionalScalars,
   ownerOfManagedQueue,
   PARTITIONS_ATTRIBUTE,
   type QueueAttributes,
+  withRetentionOff,
 } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
 import { Field, numberIn, textIn } from "../components/form.tsx";
@@ -41,13 +43,23 @@ export function AttributeFields({
   readonly now?: QueueAttributes | undefined;
   readonly isFifo?: boolean;
 }): ReactNode {
+  const scalars = now && withRetentionOff(now);
+  const attempts = now === undefined ? defaultAttempts(isFifo) : now.deadLetter?.maximumReceives;
   return (
     <>
       {EDITABLE_SCALARS.map((row) => (
-        <ScalarField key={row.name} row={row} value={now?.[row.name] ?? row.default} />
+        <ScalarField
+          key={row.name}
+          row={row}
+          value={scalars?.[row.name] ?? row.default}
+          hint={
+            row.off === undefined ? undefined : `${row.description} Leave it empty to keep them.`
+          }
+        />
       ))}
       {ATTEMPTS.map((row) => (
-        <ScalarField key={row.name} row={row} value={now?.deadLetter?.maximumReceives} />
+        // The key resets the field when a new queue changes its type, and with it its default.
+        <ScalarField key={`${row.name}-${isFifo}`} row={row} value={attempts} />
       ))}
       <Field
         label="Dead-letter queue"
@@ -110,7 +122,7 @@ export function attributesIn(
   now?: QueueAttributes,
   fifo?: Fifo,
 ): NewAttributes | string {
-  const others = scalarsAndDeadLetterIn(form, now);
+  const others = scalarsAndDeadLetterIn(form, now && withRetentionOff(now), fifo !== undefined);
   if (typeof others === "string") return others;
   const partitions = numberIn(form, "partitions");
   if (partitions === (now?.partitions ?? 1)) return others;
@@ -130,7 +142,11 @@ export function attributesIn(
   };
 }
 
-function scalarsAndDeadLetterIn(form: FormData, now?: QueueAttributes): NewAttributes | string {
+function scalarsAndDeadLetterIn(
+  form: FormData,
+  now: QueueAttributes | undefined,
+  isFifo: boolean,
+): NewAttributes | string {
   const scalars = scalarChangesIn(form, EDITABLE_SCALARS, now);
   if (typeof scalars === "string") return scalars;
   const queue = deadLetterQueueIn(form);
@@ -138,7 +154,11 @@ function scalarsAndDeadLetterIn(form: FormData, now?: QueueAttributes): NewAttri
   if (typeof jobs === "string") return jobs;
   const { attempts = 0 } = jobs;
   if (queue === "") {
-    const isKept = attempts === 0 || attempts === now?.jobs?.attempts;
+    // An existing queue loses its attempts through `removesDeadLetterPolicy`.
+    const isKept =
+      now === undefined
+        ? attempts === (defaultAttempts(isFifo) ?? 0)
+        : attempts === 0 || attempts === now.jobs?.attempts;
     return isKept ? scalars : { ...scalars, jobs: { attempts } };
   }
   if (attempts === 0) return "A dead-letter queue needs a number of attempts.";

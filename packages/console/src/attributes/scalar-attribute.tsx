@@ -37,9 +37,12 @@ const FORMATS: Readonly<Record<Scalar["type"], (value: number) => string>> = {
   flag: () => "on",
 };
 
-/** Returns the label and the formatted value of an attribute that is on. */
-export function scalarFact({ label, type }: Scalar, value: number | boolean): [string, string] {
-  return [label, FORMATS[type](Number(value))];
+/** Returns the label and the formatted value of an attribute. */
+export function scalarFact(
+  { label, type, off }: Scalar,
+  value: number | boolean,
+): [string, string] {
+  return [label, value === off ? "off" : FORMATS[type](Number(value))];
 }
 
 /** The form field of an attribute. A size is entered in bytes. */
@@ -57,7 +60,7 @@ export function ScalarField(props: ScalarFieldProps): ReactNode {
       />
     );
   }
-  const number = typeof value === "number" ? value : undefined;
+  const number = typeof value === "number" && value !== row.off ? value : undefined;
   return (
     <Field label={type === "size" ? `${label} in bytes` : label} hint={hint}>
       {type === "duration" && !isDisabled ? (
@@ -79,21 +82,17 @@ export function scalarChangesIn<Row extends Scalar>(
   const changes = mapScalars(rows, (row: Scalar) => {
     const value = valueIn(form, row);
     // An unchanged value is not checked, because the SQS API can set one beyond the range of the native API.
-    if (value === (now?.[row.name] ?? offValueOf(row))) return undefined;
-    const problem = value === offValueOf(row) ? undefined : describeInvalid(form, row);
+    if (value === (now?.[row.name] ?? row.off)) return undefined;
+    const problem = value === row.off ? undefined : describeInvalid(form, row);
     if (problem !== undefined) problems.push(problem);
     return value;
   });
   return problems[0] ?? changes;
 }
 
-function offValueOf(row: Scalar): 0 | false | undefined {
-  return row.within === "jobs" ? row.off : undefined;
-}
-
 function valueIn(form: FormData, row: Scalar): number | boolean {
   if (row.type === "flag") return form.has(row.name);
-  if (row.within === "jobs" && textIn(form, row.name).trim() === "") return row.off;
+  if (row.off !== undefined && textIn(form, row.name).trim() === "") return row.off;
   return row.type === "duration" ? durationIn(form, row.name) : numberIn(form, row.name);
 }
 

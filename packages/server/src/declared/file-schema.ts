@@ -171,7 +171,7 @@ function schemaOf(row: Attribute): z.ZodType {
   if (row.type === "compound") return COMPOUNDS[row.name];
   if (row.type === "flag") return flag;
   const within = { duration, size, count }[row.type];
-  return row.within === "jobs" ? orOff(within(rangeWhenOn(row.range))) : within(row.range);
+  return row.off === undefined ? within(row.range) : orOff(within(rangeWhenOn(row.range)));
 }
 
 const queue = settings({

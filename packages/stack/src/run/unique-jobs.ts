@@ -59,7 +59,7 @@ export class UniqueJobs {
   }
 
   async start({ partitions: [partitions = 1, ...changes] }: UniquePlan): Promise<void> {
-    const attributes = { visibilityTimeoutMs: LEASE_MS, partitions };
+    const attributes = { visibilityTimeoutMs: LEASE_MS, partitions, attempts: 0 };
     await this.#worker.createQueue(QUEUE, { attributes });
     this.#isPartitioned = partitions > 1;
     await this.#send(this.#worker.queue(QUEUE), [this.#begin(CHAIN_SLOT)]);

@@ -1,5 +1,7 @@
 /** Creates the queues, the topic and the schedule of a workload, and counts the messages that remain in them. */
+
 import type { ClusterClient } from "@kqueuey/client";
+import { defaultAttempts } from "@kqueuey/contract";
 import { RETRY } from "./managed-worker.ts";
 import type { WorkloadContext } from "./workload-context.ts";
 
@@ -15,10 +17,11 @@ export async function createQueues(context: WorkloadContext, client: ClusterClie
     ...(isFifo && { fifo: FIFO }),
     ...(plan.partitions > 1 && { partitions: plan.partitions }),
   };
+  const hasOwnAttempts = plan.attempts > 0 && plan.attempts !== defaultAttempts(isFifo);
   const attributes = {
     ...shared,
     visibilityTimeoutMs: plan.leaseMs,
-    ...(plan.attempts > 0 && plan.names?.dead === undefined && { attempts: plan.attempts }),
+    ...(hasOwnAttempts && plan.names?.dead === undefined && { attempts: plan.attempts }),
     ...(plan.names?.dead !== undefined && {
       deadLetter: { queue: names.dead, maximumReceives: plan.attempts },
     }),
@@ -28,6 +31,8 @@ export async function createQueues(context: WorkloadContext, client: ClusterClie
     ...(groupInFlight !== undefined && { groupLimit: { inFlight: groupInFlight } }),
   };
   await client.ensureQueue(names.queue, { attributes });
+  if (plan.attempts === 0 && (await client.describeQueue(names.queue)).attributes.attempts)
+    await client.setQueueAttributes(names.queue, { attempts: 0 });
   if (context.hasOutputs) await client.ensureQueue(names.outputs, { attributes: shared });
   if (context.has("topic")) {
     const topic = client.topic(names.topic);

@@ -46,7 +46,7 @@ export interface WorkloadPlan {
   readonly features: readonly Feature[];
   readonly senders: readonly ("client" | "aws")[];
   readonly workers: readonly WorkerKind[];
-  /** 0 means no limit, and therefore no dead letters. */
+  /** 0 means no limit, and therefore no dead letters. With 25, a standard queue is created without the attribute. */
   readonly attempts: number;
   readonly partitions: number;
   readonly leaseMs: number;
@@ -143,7 +143,7 @@ export function drawWorkload(seed: number): WorkloadPlan {
     features: [...features],
     senders: ["client", random.pick(["client", "aws"] as const)],
     workers,
-    attempts: random.pick([0, 1, 1, 2, 3, 5]),
+    attempts: random.pick([0, 1, 25, 2, 3, 5]),
     partitions: allowsPartitions([...features]) ? random.pick([1, 1, 3]) : 1,
     leaseMs: random.pick([2_000, 4_000, 10_000]),
     concurrency: random.pick([1, 4, 10]),

@@ -178,7 +178,7 @@ test("apply asks before it shortens the retention of a queue that has messages",
   await own.queue("q").sendBatch(["a", "b"]);
   const err = expect.stringContaining("warning: queue q has 2 messages");
   expect(await run("apply", "q.yaml")).toEqual({ code: 130, out: "", err });
-  expect((await own.listQueues()).queues).toEqual(["q"]);
+  expect((await own.listQueues()).queues).toEqual(["q", "q.dead"]);
   expect(await run("apply", "q.yaml", "--yes")).toMatchObject({ code: 0, err });
 });
 

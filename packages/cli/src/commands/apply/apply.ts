@@ -54,7 +54,7 @@ File format:
   queues:
     orders:
       visibilityTimeout: 2m
-      attempts: 5
+      history: 1d
       retry: { initial: 10s, max: 1h }
       limit: { rate: 10/s, inFlight: 5 }
       schedules:

@@ -12,6 +12,7 @@ import type {
 } from "@kqueuey/client";
 import {
   attemptsOf,
+  defaultAttempts,
   effectiveJobAttributes,
   excludedBy,
   FAIRNESS_DEFAULTS,
@@ -182,7 +183,7 @@ function stepsOf(
   // An attribute that the file turns off stays in the list, with the value undefined.
   const off = Object.fromEntries(Object.keys(jobs).map((name) => [name, undefined]));
   const declared = Object.entries({ ...basic, ...off, ...effectiveJobAttributes(jobs) });
-  const before = description?.attributes ?? defaultsOf(queue);
+  const before = description?.attributes ?? defaultsOf(declaration);
   const merged = { ...before, ...Object.fromEntries(declared) };
   const deadLetter = policyWithAttempts(queue, merged.deadLetter, jobs.attempts);
   const after = { ...merged, deadLetter, attempts: attemptsOf(queue, deadLetter) };
@@ -223,9 +224,12 @@ function stepsOf(
   return [own, ...ofSchedules];
 }
 
-function defaultsOf(queue: string): QueueAttributes {
+function defaultsOf({ name: queue, attributes }: DeclaredQueue): QueueAttributes {
   const fifo = isFifoQueueName(queue) ? FIFO_DEFAULTS : undefined;
-  return { ...QUEUE_ATTRIBUTE_DEFAULTS, deadLetter: undefined, fairness: undefined, fifo };
+  // A dead-letter queue that the file names takes the place of the default attempts.
+  const attempts = attributes.deadLetter ? undefined : defaultAttempts(isFifoQueueName(queue));
+  const deadLetter = policyWithAttempts(queue, undefined, attempts);
+  return { ...QUEUE_ATTRIBUTE_DEFAULTS, attempts, deadLetter, fairness: undefined, fifo };
 }
 
 /** Returns all settings as text, including the defaults that a description leaves out. */

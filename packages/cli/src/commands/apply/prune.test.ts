@@ -40,7 +40,7 @@ test("prune prints its plan, deletes what the file lacks, and keeps the dead let
     .replace(" with its history and results", "")
     .replace(/plan: .*/, "1 created, 0 updated, 4 deleted, 3 unchanged");
   expect(await prune("--yes")).toEqual({ code: 0, out: PLAN + done, err: "" });
-  expect(await names()).toEqual(["added", "kept", "kept.dead"]);
+  expect(await names()).toEqual(["added", "added.dead", "kept", "kept.dead"]);
   expect((await prune()).out).toBe("0 created, 0 updated, 0 deleted, 4 unchanged\n");
 });
 

@@ -1,5 +1,6 @@
 /** Finds the effects of `kqueuey apply` on an existing queue or topic that its list of changes does not show. */
 import type { QueueDescription } from "@kqueuey/client";
+import { isShorterRetention } from "@kqueuey/contract";
 import type { DeclaredQueue, DeclaredTopic } from "@kqueuey/server";
 import { formatCount, formatDuration, formatMessages } from "../../render/table.ts";
 
@@ -45,7 +46,8 @@ function* shorterRetention(
   { attributes, available, inFlight, delayed }: QueueDescription,
 ): Iterable<Warning> {
   const messages = available + inFlight + delayed;
-  if (retentionMs === undefined || retentionMs >= attributes.retentionMs || messages === 0) return;
+  if (retentionMs === undefined || messages === 0) return;
+  if (!isShorterRetention(retentionMs, attributes.retentionMs)) return;
   const text = `queue ${name} has ${formatMessages(messages)}, and its shorter retention deletes those that have waited for more than ${formatDuration(retentionMs)}`;
   yield { text, isDestructive: true };
 }

@@ -2,7 +2,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { isDeepStrictEqual } from "node:util";
 import type { ClusterClient } from "@kqueuey/client";
-import { errorMessage, KQueueyError } from "@kqueuey/contract";
+import { errorMessage, isShorterRetention, KQueueyError } from "@kqueuey/contract";
 import { type DeclaredQueue, readDeclarations } from "@kqueuey/server";
 import type { CliContext } from "../../environment.ts";
 import { escapeControls } from "../../render/table.ts";
@@ -76,13 +76,14 @@ async function keepingData(
   queue: DeclaredQueue,
 ): Promise<DeclaredQueue> {
   const current = await client.describeQueue(queue.name, { signal }).catch(unlessMissing);
-  const { retentionMs = 0, historyMs = 0 } = current?.attributes ?? {};
+  if (current === undefined) return queue;
+  const { retentionMs, historyMs = 0 } = current.attributes;
   let { attributes } = queue;
   const report = (setting: string): void =>
     err(
       `warning: skipped the shorter ${setting} of queue ${queue.name}, which can delete data; kqueuey apply sets it\n`,
     );
-  if ((attributes.retentionMs ?? retentionMs) < retentionMs) {
+  if (isShorterRetention(attributes.retentionMs ?? retentionMs, retentionMs)) {
     report("retention");
     attributes = { ...attributes, retentionMs };
   }

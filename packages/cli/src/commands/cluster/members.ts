@@ -10,11 +10,17 @@ import { Option } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
 import { countParser, durationParser } from "../../args/values.ts";
 import { adminFor } from "../../cluster/admin-command.ts";
-import { addClusterOptions, type ClusterOptions, print } from "../../cluster/cluster-command.ts";
+import {
+  addClusterOptions,
+  type ClusterOptions,
+  print,
+  withClient,
+} from "../../cluster/cluster-command.ts";
 import { printChange, tryRead } from "../../cluster/unchanged.ts";
 import { contextFolderOf } from "../../contexts/ca-file.ts";
 import { learnMembers } from "../../contexts/learn-members.ts";
 import { targetOf } from "../../contexts/target.ts";
+import { checkDefaultRetention } from "../../doctor/retention-checks.ts";
 import type { CliContext } from "../../environment.ts";
 import { shellWord } from "../../render/shell-word.ts";
 import { formatTime } from "../../render/table.ts";
@@ -160,7 +166,11 @@ export function addClusterUpgrade(parent: Command, context: CliContext): void {
     async (options: ClusterOptions) => {
       const before = await readMembers(context, options);
       const { level } = await adminFor(context, options).upgradeCluster({ signal: context.signal });
-      const text = `the cluster is at feature level ${level}\n`;
+      const notes = await withClient(context, options, (client) =>
+        checkDefaultRetention(client, context.signal),
+      ).catch(() => []);
+      const advice = notes.map(({ what, next }) => `${what}\n  ${next}\n`).join("");
+      const text = `the cluster is at feature level ${level}\n${advice}`;
       const unchanged = before?.level === level && text;
       printChange(context, options, { json: { level }, text, unchanged });
     },

@@ -60,7 +60,7 @@ test("dlq list of a queue shows the total, and says that the tables cover one pa
 
 test("dlq redrive --to moves from a dead-letter queue, and never from an ordinary queue", async () => {
   const t = setUp();
-  await createOrders(t, "mails", "late");
+  await (await createOrders(t, "late")).createQueue("mails", { attributes: { attempts: 0 } });
   for (const name of ["orders", "failed"]) {
     expect(await t.run("dlq", "redrive", name, "--to", "late")).toMatchObject({ code: 0 });
     await (await t.cluster()).advance("2s");
@@ -149,7 +149,7 @@ test("dlq delete keeps a message that is redriven while the command runs", async
 });
 
 test.each([
-  ["has no dead letters", []],
+  ["has no dead letters", ["--attempts", "off"]],
   ["is its own dead-letter queue", ["--attempts", "1", "--dead-letter-queue", "q"]],
 ])("dlq deletes nothing from a queue that %s", async (why, flags) => {
   const t = setUp();

@@ -1,6 +1,6 @@
 /** `kqueuey dlq list`: counts the dead letters of each queue, or lists those of one queue with their reasons. */
 import type { ClusterClient, PeekedMessage } from "@kqueuey/client";
-import { ownerOfManagedQueue } from "@kqueuey/contract";
+import { managedQueueNameOf, ownerOfManagedQueue } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
 import { countParser } from "../../args/values.ts";
@@ -84,7 +84,12 @@ async function listQueues(
   const { queues } = await readQueueStats(client, { signal: context.signal });
   const sizes = new Map(queues.map((queue) => [queue.name, sizeOf(queue)]));
   const ages = new Map(queues.map(({ name, oldestMs }) => [name, oldestMs]));
+  const named = new Set(queues.map(({ deadLetterQueue }) => deadLetterQueue));
   const rows = queues.flatMap((stats) => {
+    // An empty row for a named dead-letter queue would seem to contradict the rows of its sources.
+    const managed = managedQueueNameOf(stats.name);
+    if (named.has(stats.name) && stats.deadLetterQueue === managed && !sizes.get(managed))
+      return [];
     const counts = countDeadLetters(stats, (store) => sizes.get(store));
     // The list also has a queue that is its own dead-letter queue.
     const stores = new Set([stats.deadLetterQueue ?? [], ...counts.keys()].flat());
@@ -95,7 +100,7 @@ async function listQueues(
   });
   const text =
     rows.length === 0
-      ? "no queue keeps dead letters; turn them on with `kqueuey queue set QUEUE --attempts 5`\n"
+      ? "no queue keeps dead letters; turn them on with `kqueuey queue set QUEUE --attempts 25`\n"
       : renderTable(
           [
             { title: "queue" },

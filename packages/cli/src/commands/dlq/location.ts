@@ -1,6 +1,7 @@
 /** Finds the queue that stores a queue's dead letters, and single dead letters in it. */
 import type { ClusterClient, Explanation, PeekedMessage } from "@kqueuey/client";
 import {
+  defaultAttempts,
   describeExpiredLease,
   KQueueyError,
   managedQueueNameOf,
@@ -33,7 +34,7 @@ export async function requireLocation(
   const location = await findOwnLocation(client, queue, signal);
   if (location !== undefined) return location;
   if (await isDeadLetterQueue(client, queue, signal)) return { store: queue };
-  const text = `queue ${queue} has no dead letters, because its attempts are unlimited: limit them with \`kqueuey queue set ${queue} --attempts 5\``;
+  const text = `queue ${queue} has no dead letters, because its attempts are unlimited: limit them with \`kqueuey queue set ${queue} --attempts 25\``;
   throw new KQueueyError("INVALID_ARGUMENT", text);
 }
 
@@ -43,13 +44,25 @@ export async function findOwnLocation(
   queue: string,
   signal: AbortSignal,
 ): Promise<DeadLetterLocation | undefined> {
-  const { deadLetter } = (await client.describeQueue(queue, { signal })).attributes;
+  const { deadLetter, attempts } = (await client.describeQueue(queue, { signal })).attributes;
+  if (attempts === defaultAttempts(false) && (await holdsOnlyOthers(client, queue, signal)))
+    return undefined;
   if (deadLetter !== undefined) return { store: deadLetter.queue, source: queue };
   if (ownerOfManagedQueue(queue) !== undefined) return { store: queue };
   // The dead letters stay in the managed queue after `attempts` is turned off.
   const store = managedQueueNameOf(queue);
   const { queues } = await client.listQueues({ prefix: store, limit: 1, signal });
   return queues[0] === store ? { store } : undefined;
+}
+
+/** A dead-letter queue that a user has named has the default attempts too, but usually no dead letters of its own. */
+async function holdsOnlyOthers(
+  client: ClusterClient,
+  queue: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const managed = await client.describeQueue(managedQueueNameOf(queue), { signal });
+  return sizeOf(managed) === 0 && (await isDeadLetterQueue(client, queue, signal));
 }
 
 /** Returns a line about the dead letters that remain in a managed queue which the source no longer uses. */

@@ -32,8 +32,8 @@ interface Draft {
   readonly omitted: string[];
 }
 
-/** The keys that describe a managed dead-letter queue as the cluster creates it. */
-const MANAGED_SETTINGS: Mapping = { retention: "14d" };
+/** A new managed dead-letter queue keeps messages for as long as its owner does, and at least for this period. */
+const MANAGED_RETENTION_MS = 14 * 86_400_000;
 
 /** Returns the file for an inventory. */
 export function exportedFileOf(inventory: Inventory): ExportedFile {
@@ -43,8 +43,9 @@ export function exportedFileOf(inventory: Inventory): ExportedFile {
     omitted: [],
   };
   const queues = Object.fromEntries(chosen.map((queue) => [queue.name, exportQueue(draft, queue)]));
+  const owners = new Map(chosen.map((queue) => [queue.name, queue]));
   for (const queue of inventory.queues) {
-    const owner = ownerOfManagedQueue(queue.name);
+    const owner = owners.get(ownerOfManagedQueue(queue.name) ?? "");
     if (owner !== undefined) omitManagedSettings(draft, queue, owner);
   }
   const byTopic = indexSubscriptions(inventory.subscriptions, ({ topic }) => [topic]);
@@ -70,7 +71,8 @@ function exportQueue(draft: Draft, queue: StoredQueue): Mapping {
     queue.schedules.map((each) => [each.name, exportSchedule(draft, queue, each)]),
   );
   return {
-    ...queueSettings(problem === undefined ? attributes : { ...attributes, deadLetter: undefined }),
+    ...queueSettings(name, attributes),
+    ...(problem !== undefined && { deadLetter: undefined, attempts: undefined }),
     schedules: unlessEmpty(schedules),
   };
 }
@@ -141,16 +143,22 @@ function checkedSchedule({ name, attributes }: StoredQueue, schedule: Schedule):
   return findZoneAmbiguity(schedule.timeZone ?? "") ?? settings;
 }
 
-function omitManagedSettings(draft: Draft, queue: StoredQueue, owner: string): void {
-  const subject = `the dead letters of queue ${owner}`;
+function omitManagedSettings(draft: Draft, queue: StoredQueue, owner: StoredQueue): void {
+  const subject = `the dead letters of queue ${owner.name}`;
   omitUndeclarable(draft, queue, subject);
   // The cluster chooses the deduplication scope, which cannot be changed.
   const fifo = queue.attributes.fifo && {
     ...queue.attributes.fifo,
     deduplicationScope: FIFO_DEFAULTS.deduplicationScope,
   };
-  const changed = Object.entries(queueSettings({ ...queue.attributes, fifo }))
-    .filter(([key, value]) => value !== MANAGED_SETTINGS[key])
+  const { retentionMs: ownerMs } = owner.attributes;
+  const defaultMs = ownerMs === 0 ? 0 : Math.max(MANAGED_RETENTION_MS, ownerMs);
+  const changed = Object.entries({
+    ...queueSettings(queue.name, { ...queue.attributes, fifo }),
+    retention: queue.attributes.retentionMs === defaultMs ? undefined : true,
+    attempts: undefined,
+  })
+    .filter(([, value]) => value !== undefined)
     .map(([key]) => key);
   if (queue.schedules.length > 0) changed.push("schedules");
   if (changed.length > 0) draft.omitted.push(`the settings of ${subject} (${changed.join(", ")})`);

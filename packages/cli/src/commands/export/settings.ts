@@ -10,9 +10,11 @@ import type {
 import {
   ATTRIBUTES,
   type Attribute,
+  defaultAttempts,
   FAIRNESS_DEFAULTS,
   FIFO_DEFAULTS,
   formatRateText,
+  isFifoQueueName,
   ownerOfManagedQueue,
   rateWithDefaults,
   retryWithDefaults,
@@ -53,14 +55,12 @@ const COMPOUNDS: Readonly<
 };
 
 /** Returns the keys of a queue, except for its schedules. */
-export function queueSettings(described: QueueAttributes): Mapping {
-  const attributes = { ...described, attempts: described.deadLetter?.maximumReceives };
-  return Object.fromEntries(
-    ATTRIBUTES.map((row) => [
-      row.yaml,
-      row.type === "compound" ? COMPOUNDS[row.name](attributes) : scalarSetting(row, attributes),
-    ]),
-  );
+export function queueSettings(queue: string, attributes: QueueAttributes): Mapping {
+  const settings = ATTRIBUTES.map((row) => [
+    row.yaml,
+    row.type === "compound" ? COMPOUNDS[row.name](attributes) : scalarSetting(row, attributes),
+  ]);
+  return { ...Object.fromEntries(settings), attempts: attemptsSetting(queue, attributes) };
 }
 
 /** Returns the keys of a schedule, or the reason why the file has no keys for it. */
@@ -120,6 +120,15 @@ function scalarSetting(row: ScalarAttribute, attributes: QueueAttributes): Mappi
   const value = unless(row.within === "jobs" ? row.off : row.default, attributes[row.name]);
   if (typeof value !== "number" || row.type === "count") return value;
   return row.type === "size" ? formatBytes(value) : formatDuration(value);
+}
+
+/** A dead-letter queue that the file names always needs the attempts next to it. */
+function attemptsSetting(queue: string, { deadLetter }: QueueAttributes): Mapping[string] {
+  const byDefault = defaultAttempts(isFifoQueueName(queue));
+  if (deadLetter === undefined) return byDefault === undefined ? undefined : OFF;
+  const { maximumReceives } = deadLetter;
+  const isManaged = ownerOfManagedQueue(deadLetter.queue) !== undefined;
+  return isManaged ? unless(byDefault, maximumReceives) : maximumReceives;
 }
 
 function fifoSettings(

@@ -42,7 +42,7 @@ export function addQueueCreate(parent: Command, context: CliContext): void {
       "<name>",
       "1 to 80 letters, digits, hyphens and underscores; the name of a FIFO queue ends with .fifo",
     );
-  // Most queues should set these two, so the help begins with them.
+  // These two are the most common options, so the help begins with them.
   for (const flag of ["--attempts", "--history"])
     for (const row of JOB_SCALARS) if (row.flag === flag) command.addOption(scalarOption(row));
   command
@@ -52,7 +52,8 @@ export function addQueueCreate(parent: Command, context: CliContext): void {
   addAttributeOptions(command).option("--tag <name=value>", "a tag; may be repeated", collectPair);
   addJobAttributeOptions(command, false);
   addClusterOptions(command, [
-    "kqueuey queue create orders --attempts 5 --history 1d",
+    "kqueuey queue create orders",
+    "kqueuey queue create orders --attempts 10 --history 1d",
     "kqueuey queue create orders --visibility-timeout 5m --retention 14d",
     "kqueuey queue create orders.fifo --fifo --content-based-deduplication",
     "kqueuey queue create clicks --partitions 6",

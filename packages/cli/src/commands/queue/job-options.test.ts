@@ -45,7 +45,7 @@ test("queue show lists every job control attribute, and none after they are turn
     expect(out.replace(/ +/g, " ").split("\n")).toContain(line);
   }
   const plain = JSON.parse((await run("queue", "show", "dead", "--json")).out).attributes;
-  expect(await set(ALL_OFF)).toEqual({ ...plain, deadLetter: undefined });
+  expect(await set(ALL_OFF)).toEqual({ ...plain, attempts: undefined, deadLetter: undefined });
 });
 
 test("an option changes one part of a limit or retry policy and keeps the others", async () => {

@@ -68,7 +68,7 @@ export function addJobAttributeOptions(command: Command, isExisting: boolean): C
   command
     .optionsGroup("Limits across all workers (off removes a limit):")
     .option("--rate <rate>", "deliveries per period, such as 10/s, 600/m or 1/30s", parseRate)
-    .option("--burst <count>", "deliveries at once (default: one second's worth)", parseBurst)
+    .option("--burst <count>", "deliveries at once (default: 50 ms worth)", parseBurst)
     .option("--in-flight <count>", "messages being processed at a time", parseInFlight)
     .option("--group-rate <rate>", "like --rate, for each message group", parseRate)
     .option("--group-burst <count>", "like --burst, for each message group", parseBurst)
@@ -136,11 +136,11 @@ export function jobChangesOf(
   };
 }
 
-/** Returns the attributes that the options give a new queue. */
+/** Returns the attributes that the options give a new queue. Only `attempts` is on by default, and needs its `off`. */
 export function newJobAttributesOf(options: JobAttributeOptions): JobAttributes {
   const changes = Object.entries(jobChangesOf(options, {}));
   return Object.fromEntries(
-    changes.filter(([, value]) => value !== null && value !== false && value !== 0),
+    changes.filter(([name, value]) => name === "attempts" || Boolean(value)),
   );
 }
 

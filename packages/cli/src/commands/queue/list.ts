@@ -50,8 +50,12 @@ export function addQueueList(parent: Command, context: CliContext): void {
 async function listQueues(context: CliContext, options: Options): Promise<void> {
   await withClient(context, options, async (client) => {
     const names = await allNames(client, context.signal, options.prefix ?? "");
+    const listed = new Set(names);
+    // The text leaves out the managed queue of a listed owner, so that a script does not take it for a job queue.
+    const isShown = (name: string): boolean => !listed.has(ownerOfManagedQueue(name) ?? "");
     if (options.names === true) {
-      print(context, options, { json: names, text: names.map((name) => `${name}\n`).join("") });
+      const lines = names.filter(isShown).map((name) => `${name}\n`);
+      print(context, options, { json: names, text: lines.join("") });
       return;
     }
     const rows = await readRows(client, context.signal, names);
@@ -60,8 +64,7 @@ async function listQueues(context: CliContext, options: Options): Promise<void> 
       deadLetters: deadLetterCountsToJson(deadLetters),
       deadLettersOf: ownerOfManagedQueue(queue.name),
     }));
-    const listed = new Set(names);
-    const owners = rows.filter(({ queue }) => !listed.has(ownerOfManagedQueue(queue.name) ?? ""));
+    const owners = rows.filter(({ queue }) => isShown(queue.name));
     print(context, options, {
       json,
       text: owners.length === 0 ? "no queues\n" : renderQueues(owners),

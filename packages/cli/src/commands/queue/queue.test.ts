@@ -77,16 +77,19 @@ test("queue list follows pages and shows each queue's message counts", async () 
   await client.queue("b").receive({ maxMessages: 2 });
   expect((await t.run("queue", "list")).out).toBe(
     [
-      "QUEUE  AVAILABLE  IN FLIGHT  DELAYED",
-      "a              0          0        0",
-      "b          1,398          2        0",
-      "c              0          0        0",
+      "QUEUE  AVAILABLE  IN FLIGHT  DELAYED  DEAD LETTERS",
+      "a              0          0        0             0",
+      "b          1,398          2        0             0",
+      "c              0          0        0             0",
       "",
     ].join("\n"),
   );
   expect((await t.run("queue", "list", "--names")).out).toBe("a\nb\nc\n");
   const listed = JSON.parse((await t.run("queue", "list", "--json", "--prefix", "b")).out);
-  expect(listed).toMatchObject([{ name: "b", available: 1_398, attributes: { deadLetter: null } }]);
+  expect(listed).toMatchObject([
+    { name: "b", available: 1_398 },
+    { name: "b.dead", attributes: { deadLetter: null } },
+  ]);
 });
 
 test("queue show prints counts, attributes, tags and the creation time", async () => {
@@ -97,9 +100,9 @@ test("queue show prints counts, attributes, tags and the creation time", async (
   const { out } = await t.run("queue", "show", "q");
   expect(out).toContain("delayed               3\n");
   expect(out).toContain("visibility timeout    30s\n");
-  expect(out).toContain("retention             4d\n");
+  expect(out).toContain("retention             off\n");
   expect(out).toContain("maximum message size  1MiB\n");
-  expect(out).toContain("attempts              unlimited\n");
+  expect(out).toContain("attempts              25\n");
   expect(out).toContain("tags                  team=a\n");
   expect(out).toContain("created               2023-11-14T22:13:20.000Z\n");
 });
@@ -118,7 +121,7 @@ test("queue set changes only the given attributes; purge empties a queue and del
     attributes: { delayMs: 5_000, deadLetter: undefined },
   });
   expect((await t.run("queue", "delete", "q")).out).toBe("deleted queue q\n");
-  expect((await client.listQueues()).queues).toEqual(["d"]);
+  expect((await client.listQueues()).queues).toEqual(["d", "d.dead"]);
   expect(t.spy.calls.filter(([method]) => method !== "describeQueue")).toEqual([
     ["setQueueAttributes", "q", { delayMs: 5_000 }],
     ["setQueueAttributes", "q", { deadLetter: null }],

@@ -31,7 +31,7 @@ export function scalarOption(row: ScalarAttribute): Option {
   if (row.type === "flag") return new Option(row.flag, row.help);
   const { placeholder, parseAny, parserWithin } = ADAPTERS[row.type];
   const option = new Option(`${row.flag} ${placeholder}`, row.help);
-  if (row.within === "jobs") return option.argParser(orOff(parserWithin(rangeWhenOn(row.range))));
+  if (row.off !== undefined) return option.argParser(orOff(parserWithin(rangeWhenOn(row.range))));
   return option.argParser(parseAny ?? parserWithin(row.range));
 }
 

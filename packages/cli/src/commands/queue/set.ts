@@ -42,7 +42,7 @@ export function addQueueSet(parent: Command, context: CliContext): void {
       "Changes the given attributes and leaves the others unchanged. With --partitions, new " +
         "messages go to the new partitions at once, while workers drain the earlier ones.",
     )
-    .argument("<queue>", "queue name");
+    .argument("<queues...>", "queue names");
   addAttributeOptions(command)
     .addOption(scopeOption("messageGroup lets a FIFO queue have partitions; requires --partitions"))
     .option("--content-based-deduplication", "FIFO queues: deduplicate by message body")
@@ -51,13 +51,16 @@ export function addQueueSet(parent: Command, context: CliContext): void {
   addJobAttributeOptions(command, true);
   addClusterOptions(command, [
     "kqueuey queue set orders --visibility-timeout 2m",
-    "kqueuey queue set orders --attempts 5",
+    "kqueuey queue set orders --attempts 10",
+    "kqueuey queue set orders emails --retention off",
     "kqueuey queue set orders --rate 10/s --in-flight 5",
     "kqueuey queue set orders --rate off",
     "kqueuey queue set webhooks --for-group customer-7 --group-rate 50/s",
     "kqueuey queue set orders --partitions 6",
     "kqueuey queue set orders.fifo --partitions 6 --deduplication-scope messageGroup",
-  ]).action((name: string, options: Options) => setQueue(context, name, options));
+  ]).action(async (names: readonly string[], options: Options) => {
+    for (const name of names) await setQueue(context, name, options);
+  });
 }
 
 async function setQueue(context: CliContext, name: string, options: Options): Promise<void> {

@@ -43,5 +43,5 @@ test("bench exits with 5 if messages are not received, and --keep keeps its queu
     messages: 2,
     calls: [{ what: "send", messages: 2 }, { what: "receive" }, { what: "tombstone" }],
   });
-  expect((await client.listQueues()).queues).toEqual(["kqueuey-bench"]);
+  expect((await client.listQueues()).queues).toEqual(["kqueuey-bench", "kqueuey-bench.dead"]);
 });

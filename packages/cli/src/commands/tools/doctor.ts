@@ -19,6 +19,7 @@ import { mergeNodeFindings } from "../../doctor/merge-findings.ts";
 import { checkNode, type NodeCheck, readMetrics } from "../../doctor/node-check.ts";
 import { checkPartitions } from "../../doctor/partition-checks.ts";
 import { checkHiddenQueues, checkQueues } from "../../doctor/queue-checks.ts";
+import { checkDeadLetterMemory, checkDefaultRetention } from "../../doctor/retention-checks.ts";
 import { checkDeletedTopics, checkTopics } from "../../doctor/topic-checks.ts";
 import { checkPodZones } from "../../doctor/zone-check.ts";
 import type { CliContext } from "../../environment.ts";
@@ -70,6 +71,8 @@ async function runChecks(context: CliContext, options: Options): Promise<void> {
       const [{ findings, seesNoQueue }, ...others] = await Promise.all([
         checkQueues(client, signal),
         checkQueueEncryption(client, signal),
+        checkDefaultRetention(client, signal),
+        checkDeadLetterMemory({ status, metricsOf }),
         checkTopics(client, Date.now(), signal),
         checkPartitions({ client, status, metricsOf, nowMs: Date.now(), signal }),
       ]);

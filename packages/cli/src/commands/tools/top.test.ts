@@ -35,7 +35,7 @@ test("top prints the state once when there is no keyboard", async () => {
   await orders.receive({ maxMessages: 7, visibilityTimeoutMs: 600_000 });
   await (await t.cluster()).advance("1m");
   const { out } = await t.run("top", "--sort", "in-flight");
-  expect(out).toMatch(/^orders +1,200 +7 +3 +1m 1s /m);
+  expect(out).toMatch(/^orders +1,200 +7 +3 +0 +1m 1s /m);
   expect(out).toContain(
     "1 queue: 1,200 messages available, 7 in flight, 3 delayed, the oldest 1m 1s old\n",
   );

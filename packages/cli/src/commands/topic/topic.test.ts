@@ -126,7 +126,7 @@ test("a backlog shows in the topic and in its queue, and is discarded only after
     "delete topic orders (1 subscription) on h:1? [y/N] ",
   ]);
   expect((await cli.run("topic", "show", "orders")).out).toMatch(
-    /^slow +full +1 +0 +0 +0 +2 +\ds +-$/m,
+    /^slow +full +1 +0 +0 +0 +2 +\ds +0$/m,
   );
   expect((await cli.run("queue", "show", "slow")).out).toMatch(
     /^waiting in topics +2, the oldest/m,

@@ -46,8 +46,8 @@ export function DeadLetters({ description, reported = 0, onChange }: DeadLetters
     return (
       <Empty title="This queue keeps no dead letters">
         <p>
-          Failed messages are redelivered until their retention expires. Set a number of attempts to
-          collect them instead.
+          Failed messages are redelivered without a limit. Set a number of attempts to collect them
+          instead.
         </p>
         <button
           type="button"

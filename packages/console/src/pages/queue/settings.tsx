@@ -1,6 +1,6 @@
 /** The settings tab of the queue page. */
 import { Toast } from "@base-ui/react/toast";
-import { BASIC_SCALARS, type DescribeQueueResponse } from "@kqueuey/contract";
+import { BASIC_SCALARS, type DescribeQueueResponse, withRetentionOff } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
 import { queueApi } from "../../api/clients.ts";
 import {
@@ -71,15 +71,13 @@ function factsOf({
   modifiedAtMs,
 }: DescribeQueueResponse): [string, ReactNode][] {
   const { deadLetter, fifo, partitions } = attributes ?? {};
+  const scalars = attributes && withRetentionOff(attributes);
   const facts: [string, ReactNode][] = SHOWN_SCALARS.map((row) =>
-    scalarFact(row, attributes?.[row.name] ?? 0),
+    scalarFact(row, scalars?.[row.name] ?? 0),
   );
   // The job attributes below include the attempts of a queue that keeps its own dead letters.
   if (!attributes?.jobs?.attempts)
-    facts.push([
-      "Attempts",
-      deadLetter?.maximumReceives ?? "unlimited, until the retention expires",
-    ]);
+    facts.push(["Attempts", deadLetter?.maximumReceives ?? "unlimited"]);
   const named = namedDeadLetterQueueOf(attributes);
   if (named !== undefined)
     facts.push([

@@ -64,7 +64,11 @@ describe("native API with generated clients", () => {
     await queues.send({ queue: "q", messages: [{ body: { case: "text", value: "1" } }] });
     const inspect = createClient(InspectService, transport);
     const look = createClient(LookService, transport);
-    const stats = { found: 1, queueCount: 1, queues: [{ queue: "q", available: 1 }] };
+    const stats = {
+      found: 2,
+      queueCount: 2,
+      queues: [{ queue: "q", available: 1 }, { queue: "q.dead" }],
+    };
     expect(await inspect.listQueueStats({})).toMatchObject(stats);
     expect(await look.listQueueFigures({})).toMatchObject(stats);
     for (const service of [inspect, look]) {
@@ -120,7 +124,7 @@ describe("native API with generated clients", () => {
         delayed: 1,
         inFlight: 0,
         tags: { team: "a" },
-        attributes: { visibilityTimeoutMs: 60_000, retentionMs: 345_600_000 },
+        attributes: { visibilityTimeoutMs: 60_000, retentionOff: true },
       });
       await queues.setQueueAttributes({ queue: "q", attributes: { delayMs: 7 } });
       await queues.createQueue({ queue: "other" });
@@ -226,10 +230,10 @@ describe("native API with generated clients", () => {
   it("ListQueues paginates with limit and after", async () => {
     await using t = await startConnectFixture();
     for (const queue of ["a", "b-1", "b-2", "b-3"]) await t.queues.createQueue({ queue });
-    const first = await t.queues.listQueues({ prefix: "b-", limit: 2 });
-    expect(first).toMatchObject({ queues: ["b-1", "b-2"], nextAfter: "b-2" });
-    const second = await t.queues.listQueues({ prefix: "b-", limit: 2, after: "b-2" });
-    expect(second.queues).toEqual(["b-3"]);
+    const first = await t.queues.listQueues({ prefix: "b-", limit: 3 });
+    expect(first).toMatchObject({ queues: ["b-1", "b-1.dead", "b-2"], nextAfter: "b-2" });
+    const second = await t.queues.listQueues({ prefix: "b-", limit: 4, after: "b-2" });
+    expect(second.queues).toEqual(["b-2.dead", "b-3", "b-3.dead"]);
     expect(second.nextAfter).toBeUndefined();
   });
 

@@ -278,7 +278,7 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
       const { deadLetter } = await directory.attributesAtLeader(queue, location, context.signal);
       const name = deadLetter && (await directory.nameAtLeader(deadLetter, context.signal));
       if (name !== undefined) return name;
-      const text = `queue ${queue} has no dead-letter queue: failed messages are redelivered until their retention period expires; set attempts to keep them as dead letters`;
+      const text = `queue ${queue} has no dead-letter queue: failed messages are redelivered without a limit; set attempts to keep them as dead letters`;
       throw new KQueueyError("INVALID_ARGUMENT", text);
     });
   }

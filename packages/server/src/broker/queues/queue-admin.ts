@@ -6,6 +6,7 @@
 
 import { ByteWriter, type GroupId } from "@kqueuey/base";
 import {
+  defaultAttempts,
   isFifoQueueName,
   KQueueyError,
   managedQueueNameOf,
@@ -25,6 +26,8 @@ import {
   encodeSetQueue,
   MANAGED_QUEUE_ID,
   managedQueueAttributes,
+  managedRetentionMs,
+  RETENTION_OFF_MS,
 } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { resolveAttempts } from "../attributes/attempts.ts";
@@ -89,10 +92,21 @@ export class QueueAdmin {
     this.#deleter = new QueueDeleter(calls, deps?.pauses);
   }
 
-  async create(
+  create(
+    context: CallContext,
+    name: string,
+    { isNative = false, ...options }: CreateOptions,
+  ): Promise<{ readonly created: boolean }> {
+    const defaults = isNative ? nativeDefaultsOf(name, options.attributes) : {};
+    return this.#create(context, name, options, defaults);
+  }
+
+  /** `defaults` apply only if the queue is new. They are in neither the request id nor the comparison. */
+  async #create(
     context: CallContext,
     name: string,
     options: CreateOptions,
+    defaults: EngineChanges,
   ): Promise<{ readonly created: boolean }> {
     if (name.endsWith(".fifo") !== (options.attributes.fifo !== undefined)) {
       const text = "a queue name must end with .fifo if and only if it is a FIFO queue";
@@ -103,7 +117,12 @@ export class QueueAdmin {
     const changes = await toEngineChanges(this.#calls.directory, given, context.signal, name);
     await checkRedriveAllowed(this.#calls.directory, name, changes, context.signal);
     const { requested, ...jobs } = jobAttributesOfNew(name, given);
-    const attributes: EngineAttributes = { ...DEFAULT_ATTRIBUTES, ...changes, ...jobs };
+    const attributes: EngineAttributes = {
+      ...DEFAULT_ATTRIBUTES,
+      ...defaults,
+      ...changes,
+      ...jobs,
+    };
     const extra = new Map(Object.entries(options.extra).filter(([, text]) => text !== ""));
     const tags = new Map(Object.entries(options.tags));
     const catalogue = { group: METADATA_GROUP, queue: name };
@@ -126,11 +145,7 @@ export class QueueAdmin {
     const reserved = await this.#reserve(context, name, reserving.take());
     const { queueId, group, placement } = reserved;
     const location = { queueId, group };
-    const wanted = {
-      changes: { ...changes, ...requested },
-      extra,
-      partitions: options.attributes.partitions,
-    };
+    const wanted = { changes: { ...changes, ...requested }, extra, given: options.attributes };
     const check = (): Promise<void> => this.#checkExisting(context, { name, location }, wanted);
     if (reserved.state === "active") {
       await check();
@@ -181,17 +196,41 @@ export class QueueAdmin {
     const { directory } = this.#calls;
     const name = managedQueueNameOf(owner);
     if ((await directory.entryAtLeader(name, signal))?.state !== "active") {
-      const attributes = managedQueueAttributes(isFifoQueueName(owner), 0);
-      await this.create({ principal, signal }, name, { attributes, extra: {}, tags: {} });
+      const context = { principal, signal };
+      const ownerRetentionMs =
+        changes.retentionMs ??
+        (await this.#describer.definition(context, owner)).attributes.retentionMs;
+      const { fifo, retentionMs } = managedQueueAttributes(
+        isFifoQueueName(owner),
+        ownerRetentionMs,
+      );
+      const options = { attributes: { fifo }, extra: {}, tags: {} };
+      await this.#create(context, name, options, { retentionMs });
     }
     return withTarget(changes, await directory.findAtLeader(name, signal));
+  }
+
+  /**
+   * Turns off the retention of the managed queue of an owner whose own retention is about to be turned off, unless a
+   * user has chosen another period for it. The owner is changed last, so that a retry completes an interrupted change.
+   */
+  async #keepDeadLetters({ principal, signal }: CallContext, owner: string): Promise<void> {
+    if (ownerOfManagedQueue(owner) !== undefined) return;
+    const context = { principal, signal };
+    const { retentionMs } = (await this.#describer.definition(context, owner)).attributes;
+    if (retentionMs === RETENTION_OFF_MS) return;
+    const name = managedQueueNameOf(owner);
+    const managed = await this.#describer.definition(context, name).catch(ignoreNotFound);
+    const defaults = [managedRetentionMs(0), managedRetentionMs(retentionMs)];
+    if (managed !== undefined && defaults.includes(managed.attributes.retentionMs))
+      await this.set(context, name, { attributes: { retentionMs: 0 }, extra: {} });
   }
 
   /** Throws QUEUE_EXISTS unless an existing queue is as requested, and completes an interrupted creation. */
   async #checkExisting(
     context: CallContext,
     { name, location }: { readonly name: string; readonly location: QueueLocation },
-    { changes, extra, partitions }: Requested & { readonly partitions: number | undefined },
+    { changes, extra, given }: Requested & { readonly given: QueueAttributeChanges },
   ): Promise<void> {
     const view = await this.#calls.directory.definitionAtLeader(location, context.signal);
     if (view === undefined) throw queueNotFound(name);
@@ -203,7 +242,11 @@ export class QueueAdmin {
         : undefined;
     const wanted = managed ? withTarget(changes, managed) : resolveSelfReference(changes, location);
     checkEqual(found, { changes: wanted, extra });
-    await this.#checkPartitions(context, name, partitions);
+    if (given.jobs?.attempts === 0 && given.deadLetter === undefined && deadLetter !== undefined) {
+      const target = await this.#calls.directory.nameAtLeader(deadLetter, context.signal);
+      if (target === managedQueueNameOf(name)) throw differenceError(name, "jobs.attempts");
+    }
+    await this.#checkPartitions(context, name, given.partitions);
     if (deadLetter?.queueId !== SELF_QUEUE_ID) return;
     const { maximumReceives } = deadLetter;
     const known = { deadLetter: { queue: name, maximumReceives } };
@@ -239,6 +282,7 @@ export class QueueAdmin {
       if (jobs !== undefined) await jobChangesOf(this.#calls, call, { jobs });
     }
     const set = this.#calls.onQueue(context, name, async ({ queueId }) => {
+      if (changes.retentionMs === RETENTION_OFF_MS) await this.#keepDeadLetters(context, name);
       const attributes = await this.#withManagedQueue(context, name, { ...changes, ...jobChanges });
       const writer = new ByteWriter();
       const header = {
@@ -333,6 +377,17 @@ export class QueueAdmin {
     }
     await this.#deleter.delete(context, name);
   }
+}
+
+/** Returns the attributes in which a new native queue differs from a queue of the SQS API. */
+function nativeDefaultsOf(name: string, given: QueueAttributeChanges): EngineChanges {
+  const maximumReceives =
+    given.jobs?.attempts === undefined ? defaultAttempts(isFifoQueueName(name)) : undefined;
+  const managed = { queueId: MANAGED_QUEUE_ID, group: METADATA_GROUP };
+  return {
+    retentionMs: RETENTION_OFF_MS,
+    ...(maximumReceives !== undefined && { deadLetter: { ...managed, maximumReceives } }),
+  };
 }
 
 /** Throws QUEUE_EXISTS unless the existing queue has all the requested attributes. */

@@ -1,0 +1,42 @@
+/** Tests the checks of queues with a retention of four days, and of the memory that dead letters take. */
+import { expect, test } from "vitest";
+import { setUp } from "../testing/command-line.ts";
+import { checkDeadLetterMemory, checkDefaultRetention } from "./retention-checks.ts";
+
+test("the printed command turns off the retention of all queues of four days and of their dead letters", async () => {
+  const { run, client } = setUp();
+  const own = await client("new");
+  const retentionMs = 4 * 86_400_000;
+  await own.createQueue("emails", { attributes: { retentionMs } });
+  await own.createQueue("plain", { attributes: { retentionMs, attempts: 0 } });
+  const check = () => checkDefaultRetention(own, new AbortController().signal);
+  const [{ what = "", next = "" } = {}] = await check();
+  expect(what).toBe("a job that has waited for four days is deleted in emails, plain");
+  const command = next.replace(/.*: kqueuey /, "");
+  expect(command).toBe("queue set emails plain --retention off");
+  expect((await run(...command.split(" "))).code).toBe(0);
+  expect(await check()).toEqual([]);
+  expect((await own.describeQueue("emails.dead")).attributes.retentionMs).toBe(0);
+});
+
+test("dead letters are a warning from a quarter of the smallest memory budget", async () => {
+  const status = await (await setUp().client()).clusterStatus();
+  const check = (count: number) =>
+    checkDeadLetterMemory({
+      status,
+      metricsOf: async () =>
+        [
+          "kqueuey_job_memory_limit_bytes 2800000",
+          'kqueuey_queue_dead_letters{queue="small.dead"} 100',
+          `kqueuey_queue_dead_letters{queue="emails.dead"} ${count}`,
+        ].join("\n"),
+    });
+  expect(await check(900)).toEqual([]);
+  expect(await check(1_100)).toMatchObject([
+    {
+      severity: "warning",
+      what: expect.stringContaining("1,200 dead letters take about 30 %"),
+      next: expect.stringContaining("kqueuey queue set emails.dead --retention 14d"),
+    },
+  ]);
+});

@@ -1,0 +1,63 @@
+/**
+ * The checks of `kqueuey doctor` that concern how long messages stay: queues that delete jobs after four days, and dead
+ * letters that use up the memory because nothing removes them.
+ */
+import type { ClusterClient, ClusterStatus } from "@kqueuey/client";
+import { SQS_RETENTION_MS } from "@kqueuey/contract";
+import { formatCount } from "../render/table.ts";
+import { type Finding, formatNames } from "./finding.ts";
+import { parseMetrics } from "./metric-checks.ts";
+
+/** What the check of dead letters reads from the cluster. */
+export interface DeadLetterCheckDeps {
+  readonly status: ClusterStatus;
+  metricsOf(node: number): Promise<string>;
+}
+
+/** The number of queues that one printed command changes. */
+const LISTED_MAX = 100;
+/** The memory of a dead letter with a short failure reason. The alert `KQueueyDeadLettersPileUp` has the same value. */
+const DEAD_LETTER_BYTES = 700;
+/** The part of the memory budget from which dead letters are reported. Sends are refused from four fifths. */
+const BUDGET_PART = 0.25;
+
+/**
+ * Names the queues with a retention of four days, which was every queue's default before release 2.0.0. It is a note,
+ * because the period may have been chosen. If the queues cannot be listed, other checks report the cause.
+ */
+export async function checkDefaultRetention(
+  client: ClusterClient,
+  signal: AbortSignal,
+): Promise<readonly Finding[]> {
+  const query = { retentionMs: SQS_RETENTION_MS, limit: LISTED_MAX, signal };
+  const page = await client.listQueues(query).catch(() => undefined);
+  if (page === undefined || page.queues.length === 0) return [];
+  const names =
+    page.nextAfter === undefined ? formatNames(page.queues) : `more than ${LISTED_MAX} queues`;
+  const again = page.nextAfter === undefined ? "" : ", and then run kqueuey doctor for the others";
+  const what = `a job that has waited for four days is deleted in ${names}`;
+  const next = `unless an SQS application expects that period, keep their jobs and dead letters${again}: kqueuey queue set ${page.queues.join(" ")} --retention off`;
+  return [{ severity: "ok", where: "queues", what, next }];
+}
+
+/** Warns when the dead letters of all queues together take a large part of the smallest memory budget. */
+export async function checkDeadLetterMemory(
+  deps: DeadLetterCheckDeps,
+): Promise<readonly Finding[]> {
+  const nodes = deps.status.nodes.filter(({ healthy }) => healthy);
+  const texts = await Promise.all(nodes.map(({ id }) => deps.metricsOf(id).catch(() => "")));
+  const budgetBytes = Math.min(
+    ...texts.flatMap((text) => parseMetrics(text)("kqueuey_job_memory_limit_bytes") ?? []),
+  );
+  const counts = new Map<string, number>();
+  const series = /^kqueuey_queue_dead_letters\{queue="([^"]+)"[^}]*\} (\S+)$/gm;
+  for (const [, queue = "", count] of texts.join("\n").matchAll(series))
+    counts.set(queue, (counts.get(queue) ?? 0) + Number(count));
+  const total = [...counts.values()].reduce((sum, count) => sum + count, 0);
+  const part = (total * DEAD_LETTER_BYTES) / budgetBytes;
+  const [largest] = [...counts].sort(([, one], [, other]) => other - one).map(([queue]) => queue);
+  if (largest === undefined || part <= BUDGET_PART) return [];
+  const what = `${formatCount(total)} dead letters take about ${Math.round(part * 100)} % of the memory budget, and from 80 % their sources refuse sends`;
+  const next = `redrive or purge them (kqueuey dlq list), or let them expire: kqueuey queue set ${largest} --retention 14d`;
+  return [{ severity: "warning", where: "queues", what, next }];
+}
