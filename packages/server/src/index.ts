@@ -1,6 +1,7 @@
 /** Public API of the server package: configuration, logging, backups, and starting a node (used by `kqueuey serve`). */
 
 export { describeFault, type Salvage, type VerifiedQueue } from "@kqueuey/replica";
+export { sqsContentOf } from "./api/sqs/protocol/message-content.ts";
 export { attributesDigest, isBinary } from "./api/sqs/protocol/message-digest.ts";
 export type { BackupJob, BackupOutcome, BackupReport } from "./backup/automatic/backup-process.ts";
 export {

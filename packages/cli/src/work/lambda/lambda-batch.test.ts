@@ -4,6 +4,7 @@ import { expect, test, vi } from "vitest";
 import { type BatchResponse, JobFailure } from "../application.ts";
 import { findRecordError } from "./function-error.ts";
 import { runLambdaBatch } from "./lambda-batch.ts";
+import { encodeSqsEvent } from "./sqs-event.ts";
 
 const MESSAGE: Message = {
   id: "",
@@ -107,4 +108,10 @@ test("a record's error in JSON log output is found only for its own invocation",
   const expected = { name: "Oops", message: "no", foreignStack: "    at f" };
   expect(findRecordError(output, "first")).toMatchObject(expected);
   expect(findRecordError(output, "second")).toBeUndefined();
+});
+
+test("a body that is not UTF-8 is in base64 in the event, with an attribute that says so", () => {
+  const event = encodeSqsEvent([{ ...MESSAGE, body: new Uint8Array([0x61, 0xff]) }], {});
+  const messageAttributes = { "kqueuey.bodyEncoding": { stringValue: "base64" } };
+  expect(JSON.parse(`${event}`)).toMatchObject({ Records: [{ body: "Yf8=", messageAttributes }] });
 });

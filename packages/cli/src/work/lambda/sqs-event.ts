@@ -1,7 +1,7 @@
 /** Encodes messages as the event with which AWS Lambda invokes a function for an SQS queue. */
 import type { Message } from "@kqueuey/client";
 import type { HotAttribute } from "@kqueuey/contract";
-import { attributesDigest, isBinary, nodeDigests } from "@kqueuey/server";
+import { attributesDigest, isBinary, nodeDigests, sqsContentOf } from "@kqueuey/server";
 import type { Environment } from "../job-metadata.ts";
 import { arnOf, regionOf } from "./lambda-environment.ts";
 
@@ -10,17 +10,18 @@ interface TypedMessage extends Message {
   readonly typedAttributes?: readonly HotAttribute[];
 }
 
-/** Returns the event as JSON. As in the SQS API, bytes of a body that are not valid UTF-8 become U+FFFD. */
+/** Returns the event as JSON. As in the SQS API, a body that is not UTF-8 is in base64. */
 export function encodeSqsEvent(messages: readonly Message[], env: Environment): Uint8Array {
   return Buffer.from(JSON.stringify({ Records: messages.map((each) => recordOf(each, env)) }));
 }
 
 function recordOf(message: TypedMessage, env: Environment): object {
-  const { text, deadLetterSource, typedAttributes = [] } = message;
+  const { deadLetterSource, typedAttributes = [] } = message;
+  const { body, attributes } = sqsContentOf(message.body, typedAttributes, "json");
   return {
     messageId: message.id,
     receiptHandle: message.receiptHandle,
-    body: text,
+    body,
     attributes: {
       ApproximateReceiveCount: `${message.receiveCount}`,
       AWSTraceHeader: message.traceHeader,
@@ -33,11 +34,11 @@ function recordOf(message: TypedMessage, env: Environment): object {
       DeadLetterQueueSourceArn: deadLetterSource && arnOf("sqs", deadLetterSource, env),
     },
     messageAttributes: Object.fromEntries(
-      typedAttributes.map((attribute) => [attribute.name, attributeValueOf(attribute)]),
+      attributes.map((attribute) => [attribute.name, attributeValueOf(attribute)]),
     ),
     md5OfMessageAttributes:
-      typedAttributes.length === 0 ? undefined : attributesDigest(nodeDigests, typedAttributes),
-    md5OfBody: nodeDigests.md5(Buffer.from(text)),
+      attributes.length === 0 ? undefined : attributesDigest(nodeDigests, attributes),
+    md5OfBody: nodeDigests.md5(Buffer.from(body)),
     eventSource: "aws:sqs",
     eventSourceARN: arnOf("sqs", message.queue, env),
     awsRegion: regionOf(env),

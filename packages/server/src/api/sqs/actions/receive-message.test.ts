@@ -135,11 +135,18 @@ describe("received messages", () => {
     expect(await receive()).toMatchObject([{ Body: "a" }]);
   });
 
-  test("invalid UTF-8 in a body is replaced, and the digest covers the replaced body", async () => {
+  test("a body that is not UTF-8 arrives in base64, with an attribute that says so even if none was requested", async () => {
     const call = { principal: "native", signal: new AbortController().signal };
     await sqs.node.broker.send(call, "q", [{ body: new Uint8Array([0x61, 0xff]), attributes: [] }]);
-    const MD5OfBody = nodeDigests.md5(encodeUtf8("a\ufffd"));
-    expect(await receive()).toMatchObject([{ Body: "a\ufffd", MD5OfBody }]);
+    const mark = { name: "kqueuey.bodyEncoding", type: "String", value: encodeUtf8("base64") };
+    expect(await receive()).toMatchObject([
+      {
+        Body: "Yf8=",
+        MD5OfBody: nodeDigests.md5(encodeUtf8("Yf8=")),
+        MessageAttributes: { [mark.name]: { DataType: "String", StringValue: "base64" } },
+        MD5OfMessageAttributes: attributesDigest(nodeDigests, [mark]),
+      },
+    ]);
   });
 
   test.each([
@@ -148,7 +155,7 @@ describe("received messages", () => {
     ["XML", "String.\u0001", encodeUtf8("a")],
     ["XML", "Binary.\u0001", encodeUtf8("a")],
   ])(
-    "an attribute that %s cannot carry (type %j) is sanitized, and the digest covers the result",
+    "an attribute that %s cannot carry (type %j) keeps its value, and the digest covers the result",
     async (format, type, value) => {
       const call = { principal: "native", signal: new AbortController().signal };
       const attributes = [{ name: "k", type, value }];
@@ -158,11 +165,8 @@ describe("received messages", () => {
         format === "XML"
           ? await sqs.query(queryForm("ReceiveMessage", names))
           : await sqs.call("ReceiveMessage", names);
-      const shown = {
-        name: "k",
-        type: type.replace("\u0001", "\ufffd"),
-        value: value.length === 1 ? value : encodeUtf8("a\ufffd"),
-      };
+      const shownType = value.length === 1 ? type.replace("\u0001", "\ufffd") : "Binary.String";
+      const shown = { name: "k", type: shownType, value };
       expect(text).toContain(shown.type);
       expect(text).toContain(attributesDigest(nodeDigests, [shown]));
     },

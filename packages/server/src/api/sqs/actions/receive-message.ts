@@ -1,20 +1,15 @@
 /** The SQS ReceiveMessage action. */
-import { decodeUtf8, encodeUtf8 } from "@kqueuey/base";
+import { encodeUtf8 } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import type {
-  Delivery,
-  MessageAttribute,
-  ReceivedMessage,
-  ReceiveOptions,
-} from "../../../broker/broker.ts";
-import { hasAllowedCharacters } from "../../aws/characters.ts";
+import type { Delivery, ReceivedMessage, ReceiveOptions } from "../../../broker/broker.ts";
 import { type Members, optionalInteger, optionalString } from "../../aws/input.ts";
 import { replaceForbidden } from "../../aws/xml.ts";
 import type { SqsAction, SqsCall } from "../call.ts";
 import { withReason } from "../dead-letter-attributes.ts";
 import { invalidParameter } from "../errors.ts";
 import { isWithinRange, type SqsLimits } from "../limits.ts";
-import { attributesDigest, hexOf, isBinary } from "../protocol/message-digest.ts";
+import { type SqsContent, sqsContentOf } from "../protocol/message-content.ts";
+import { attributesDigest, hexOf } from "../protocol/message-digest.ts";
 import { isFifoQueueName, queueArn, queueNameOf } from "../queue-url.ts";
 import {
   type AttributeSelection,
@@ -119,16 +114,18 @@ function writeDelivery(call: SqsCall, delivery: Delivery, selections: Selections
 }
 
 function writeMessage(call: SqsCall, message: ReceivedMessage, selections: Selections): Members {
-  const { text, md5 } = writeBody(call, message);
-  const attributes = selections
-    .user(withReason(message))
-    .map((each) => sanitizeAttribute(call, each));
+  const content = sqsContentOf(
+    message.body,
+    selections.user(withReason(message)),
+    call.protocol === "json" ? "json" : "xml",
+  );
+  const { attributes } = content;
   const system = writeSystemAttributes(call, message, selections.system);
   return {
     MessageId: message.messageId,
     ReceiptHandle: message.receiptHandle,
-    MD5OfBody: md5,
-    Body: text,
+    MD5OfBody: bodyDigest(call, message, content),
+    Body: content.body,
     ...(Object.keys(system).length === 0 ? {} : { Attributes: system }),
     // The digest covers the attributes that are returned, not all that are stored.
     ...(attributes.length === 0
@@ -140,42 +137,13 @@ function writeMessage(call: SqsCall, message: ReceivedMessage, selections: Selec
   };
 }
 
-const lossyDecoder = new TextDecoder("utf-8", { ignoreBOM: true });
-
-/**
- * Decodes bytes for an SQS response. The native API can send invalid UTF-8, or characters that XML forbids; these are
- * replaced by U+FFFD, and the caller must then recompute the digest.
- */
-function decodeForResponse(
-  { protocol }: SqsCall,
-  bytes: Uint8Array,
-): { readonly text: string; readonly isExact: boolean } {
-  const text = decodeUtf8(bytes);
-  if (text !== undefined && (protocol === "json" || hasAllowedCharacters(text))) {
-    return { text, isExact: true };
-  }
-  const decoded = text ?? lossyDecoder.decode(bytes);
-  return { text: protocol === "json" ? decoded : replaceForbidden(decoded), isExact: false };
-}
-
-function writeBody(call: SqsCall, message: ReceivedMessage): { text: string; md5: string } {
-  const { body, bodyMd5 } = message;
-  const { text, isExact } = decodeForResponse(call, body);
-  if (!isExact) return { text, md5: call.digests.md5(encodeUtf8(text)) };
-  return { text, md5: bodyMd5 === undefined ? call.digests.md5(body) : hexOf(bodyMd5) };
-}
-
-/** Replaces whatever the protocol cannot carry in an attribute's type and value. */
-function sanitizeAttribute(
+function bodyDigest(
   call: SqsCall,
-  { name, type, value }: MessageAttribute,
-): MessageAttribute {
-  const decoded = isBinary(type) ? undefined : decodeForResponse(call, value);
-  return {
-    name,
-    type: call.protocol === "json" ? type : replaceForbidden(type),
-    value: decoded === undefined || decoded.isExact ? value : encodeUtf8(decoded.text),
-  };
+  { body, bodyMd5 }: ReceivedMessage,
+  content: SqsContent,
+): string {
+  if (content.isEncoded) return call.digests.md5(encodeUtf8(content.body));
+  return bodyMd5 === undefined ? call.digests.md5(body) : hexOf(bodyMd5);
 }
 
 function writeSystemAttributes(

@@ -377,13 +377,13 @@ describe("Query protocol responses", () => {
     );
   });
 
-  test("characters that XML forbids are replaced, and the digest covers the replaced body", async () => {
+  test("a body with characters that XML forbids arrives in base64, and the digest covers that text", async () => {
     const context = { principal: "native", signal: new AbortController().signal };
     const body = encodeUtf8("a\u0001b");
     await sqs.node.broker.send(context, "q", [{ body, attributes: [] }]);
-    // The digest is the MD5 of "a\ufffdb".
+    // The digest is the MD5 of "YQFi".
     expect(await result("ReceiveMessage", { QueueUrl: "q", VisibilityTimeout: "0" })).toContain(
-      "<MD5OfBody>ff6405018d5ab2642e35fdba389b7c51</MD5OfBody><Body>a\ufffdb</Body>",
+      "<MD5OfBody>ea310a73cdb9d32bd9d0f7ca1b648c57</MD5OfBody><Body>YQFi</Body>",
     );
     const json = await sqs.call("ReceiveMessage", { QueueUrl: url });
     expect(json.output["Messages"]).toMatchObject([{ Body: "a\u0001b" }]);
