@@ -194,7 +194,7 @@ export const ERRORS: Readonly<Record<ErrorCode, ErrorSpec>> = {
     http: 404,
     rpc: "not_found",
     retryable: false,
-    doc: "The message of the client's call() has ended, but its result is no longer kept, so the job may well have succeeded. This happens when a call repeats a deduplication key after keepResultMs. Use a longer keepResultMs. It also happens when a call joins a running unique job whose result cannot be stored.",
+    doc: "The message of the client's call() has ended, but its result is no longer kept, so the job may well have succeeded. This happens when a call repeats a deduplication key after keepResultMs. Use a longer keepResultMs. It also happens when a job has succeeded, but its result could not be stored.",
   },
   QUEUE_FULL: {
     http: 429,

@@ -45,12 +45,14 @@ test("a command gets a binary body and the metadata but no credential, and retur
     AWS_SECRET_ACCESS_KEY: secret,
   });
   const body = Buffer.alloc(100_000, Buffer.from([0, 255, 10, 128]));
-  const attributes = { traceparent: TRACEPARENT, note: "a\0\né😀" };
+  const attributes = { traceparent: TRACEPARENT, note: "a\0\né😀", large: "x".repeat(130_000) };
   const { data } = await queue.call({
     body,
     groupId: "$(id) 東京",
-    attributes: { large: "x".repeat(140_000), ...attributes },
+    attributes,
   });
+  const tooLarge = { body, attributes: { large: "x".repeat(140_000) } };
+  await expect(queue.call(tooLarge)).rejects.toThrow("use --batch");
   expect(data).toEqual({ pages: 3 });
   expect(readFileSync(join(folder, "body")).equals(body)).toBe(true);
   const text = readFileSync(join(folder, "env"), "utf8");
@@ -64,7 +66,6 @@ test("a command gets a binary body and the metadata but no credential, and retur
     KQUEUEY_LAST_ATTEMPT: "true",
     KQUEUEY_FENCING_TOKEN: expect.stringMatching(/^\d+$/),
     KQUEUEY_GROUP: "$(id) 東京",
-    KQUEUEY_ATTRIBUTES_OMITTED: "1",
     TRACEPARENT,
   });
   expect(JSON.parse(env["KQUEUEY_ATTRIBUTES"] ?? "")).toEqual(attributes);

@@ -43,7 +43,7 @@ test("a request has the binary body and encoded metadata, and the response has t
   const { data } = await queue.call({
     body,
     groupId: "é 1+1%",
-    attributes: { DeadLetterReason: "\0😀".repeat(9_000), raw: body, ...attributes },
+    attributes: { DeadLetterReason: "\0😀".repeat(400), raw: body, ...attributes },
   });
   expect(data).toBe("é");
   const [request] = app.requests;
@@ -53,14 +53,25 @@ test("a request has the binary body and encoded metadata, and the response has t
     authorization: `Basic ${btoa("me:hunter2")}`,
     "content-type": "image/png",
     "kqueuey-group": "%C3%A9%201%2B1%25",
-    "kqueuey-attributes-omitted": "1",
   });
   expect([headers["traceparent"], headers["x-injected"]]).toEqual([undefined, undefined]);
   expect(JSON.parse(String(headers["kqueuey-attributes"]))).toEqual({
+    DeadLetterReason: "\0😀".repeat(400),
     raw: { base64: "AP8NCg==" },
     ...attributes,
   });
   expect(worker.output).not.toContain("hunter2");
+});
+
+test("attributes that the server refuses fail their job, with a reason that names --batch", async () => {
+  const { queue, work } = await prepareWork(await cluster());
+  const app = await startApplication((_, response) => response.end());
+  await work(app.post);
+  for (const bytes of [20_000, 900_000]) {
+    const call = queue.call({ body: "x", attributes: { large: "x".repeat(bytes) } });
+    await expect(call).rejects.toThrow("use --batch");
+  }
+  expect(app.requests).toEqual([]);
 });
 
 test("only a valid JSON object or array is declared as JSON", async () => {

@@ -15,14 +15,18 @@ import {
 } from "./application.ts";
 import { BrokenConnections } from "./broken-connections.ts";
 import { HttpBackoff } from "./http-backoff.ts";
-import { HttpEndpoint, type Post, type PostResponse } from "./http-endpoint.ts";
-import { appendJobHeaders } from "./job-metadata.ts";
+import { BrokenConnection, HttpEndpoint, type Post, type PostResponse } from "./http-endpoint.ts";
+import { appendJobHeaders, LARGE_ATTRIBUTES_ADVICE } from "./job-metadata.ts";
 import { type JobOutput, parseResponseBody } from "./job-output.ts";
 import type { WorkLog } from "./work-log.ts";
 
 const RETRY_AFTER_DEFAULT_MS = 5_000;
 const SPACE = 0x20;
 const REASON_BYTES_MAX = 1_000;
+/** Common HTTP servers refuse a request that has more than 8 KiB of headers, of which the others need a part. */
+const SAFE_ATTRIBUTES_BYTES_MAX = 4_096;
+/** The statuses with which servers and proxies refuse large headers. */
+const HEADER_REFUSALS: ReadonlySet<number> = new Set([400, 413, 431, 494, 502]);
 
 interface HttpOptions extends ApplicationOptions {
   /** The user's headers, by name in lower case. */
@@ -32,10 +36,12 @@ interface HttpOptions extends ApplicationOptions {
 
 /** A response with an error status. Lambda's runtime emulator describes the error in the body. */
 class StatusFailure extends JobFailure {
+  readonly status: number;
   readonly body: Buffer;
 
   constructor(status: number, detail: string, body: Buffer) {
     super(`HTTP ${status}`, detail);
+    this.status = status;
     this.body = body;
   }
 }
@@ -73,8 +79,11 @@ export class HttpApplication implements Application, BatchApplication {
     const { body } = message;
     const headers = [...this.#headers, "Content-Length", `${body.length}`];
     if (!this.#hasContentType) headers.push("Content-Type", contentTypeOf(body));
-    appendJobHeaders(headers, message);
-    const response = await this.#post([message.id], { headers, body, signal });
+    const attributeBytes = appendJobHeaders(headers, message);
+    const post = { headers, body, signal };
+    const response = await (attributeBytes > SAFE_ATTRIBUTES_BYTES_MAX
+      ? this.#postLargeHeaders(post, attributeBytes)
+      : this.#post([message.id], post));
     return parseResponseBody(response.body);
   }
 
@@ -90,14 +99,31 @@ export class HttpApplication implements Application, BatchApplication {
     this.#endpoint.close();
   }
 
-  /** Resolves only to a response that reports success. */
-  async #post(ids: readonly string[], post: Post): Promise<PostResponse> {
+  /** Some servers refuse large headers by closing the connection, so that is an ordinary failure and not a crash. */
+  async #postLargeHeaders(post: Post, attributeBytes: number): Promise<PostResponse> {
+    try {
+      return await this.#checked(1, () => this.#endpoint.post(post, "fresh"));
+    } catch (error) {
+      const isRefusal = error instanceof StatusFailure && HEADER_REFUSALS.has(error.status);
+      if (!isRefusal && !(error instanceof BrokenConnection)) throw error;
+      // The advice comes first, because the stored reason is truncated.
+      const advice = `if the server refuses ${attributeBytes} bytes of attributes in a header, ${LARGE_ATTRIBUTES_ADVICE}`;
+      throw new JobFailure(`${error.name} (${advice})`, error.message);
+    }
+  }
+
+  #post(ids: readonly string[], post: Post): Promise<PostResponse> {
+    return this.#checked(ids.length, () => this.crashes.post(ids, post));
+  }
+
+  /** Sends the request of `jobs` jobs. Resolves only to a response that reports success. */
+  async #checked(jobs: number, send: () => Promise<PostResponse>): Promise<PostResponse> {
     const { pauseReason } = this.#backoff;
     if (pauseReason !== undefined) throw new Unavailable(pauseReason);
-    const response = await this.crashes.post(ids, post);
+    const response = await send();
     const error = errorOf(response);
     if (error instanceof Postpone)
-      this.#backoff.recordPostponed(ids.length, response.head.statusCode ?? 0, error.delayMs);
+      this.#backoff.recordPostponed(jobs, response.head.statusCode ?? 0, error.delayMs);
     else this.#backoff.recordAccepted();
     if (error !== undefined) throw error;
     return response;

@@ -1,19 +1,22 @@
 /**
  * Passes a job's metadata to the application, as environment variables or as HTTP headers. Senders choose groups and
- * attributes, so their text appears only in values, is encoded where necessary, and is limited in size.
+ * attributes, so their text appears only in values and is encoded where necessary. No attribute is ever left out.
  */
 import type { Message } from "@kqueuey/client";
 import { traceCarrier } from "@kqueuey/contract";
 import { attributesToJson } from "../render/json.ts";
+import { JobFailure } from "./application.ts";
 
 /** Linux refuses to start a process that has a variable of more than 128 KiB. */
-const VARIABLE_ATTRIBUTES_BYTES_MAX = 65_536;
-/** Common HTTP servers refuse a request that has more than 8 KiB of headers. */
-const HEADER_ATTRIBUTES_BYTES_MAX = 4_096;
+const VARIABLE_ATTRIBUTES_BYTES_MAX = 131_000;
 /** A shorter secret could be part of an unrelated value by chance. */
 const SEARCHED_SECRET_LENGTH_MIN = 8;
 const TRACEPARENT = /^[\da-f]{2}-[\da-f]{32}-[\da-f]{16}-[\da-f]{2}$/;
 const TRACESTATE = /^[ -~]{1,512}$/;
+
+/** The next step for a job whose attributes do not fit into a header or an environment variable. */
+export const LARGE_ATTRIBUTES_ADVICE =
+  "use --batch, which passes attributes together with the bodies";
 
 /** Environment variables by name. An undefined value is not set. */
 export type Environment = Readonly<Record<string, string | undefined>>;
@@ -56,30 +59,33 @@ export function inheritedEnvironment(env: Environment, secret: string | undefine
   );
 }
 
-/** Returns the environment variables that describe a job. */
+/** Returns the environment variables that describe a job. Throws a `JobFailure` if its attributes are too large. */
 export function jobVariables(message: Message): Environment {
-  const { json, omitted } = encodeAttributes(message, VARIABLE_ATTRIBUTES_BYTES_MAX);
+  const json = encodeAttributes(message);
+  if (json !== undefined && json.length > VARIABLE_ATTRIBUTES_BYTES_MAX) {
+    const outcome = `attributes of ${json.length} bytes do not fit into an environment variable`;
+    throw new JobFailure(outcome, LARGE_ATTRIBUTES_ADVICE);
+  }
   return Object.fromEntries([
     ...FIELDS.map(({ variable, read }) => [
       variable,
       read(message)?.toString().replaceAll("\0", "\uFFFD"),
     ]),
     ["KQUEUEY_ATTRIBUTES", json],
-    ["KQUEUEY_ATTRIBUTES_OMITTED", omitted > 0 ? `${omitted}` : undefined],
     ...traceContext(message).map(([name, value]) => [name.toUpperCase(), value]),
   ]);
 }
 
-/** Appends the headers that describe a job to a list of alternating names and values. */
-export function appendJobHeaders(headers: string[], message: Message): void {
+/** Appends a job's headers to a list of alternating names and values, and returns the size of its attributes. */
+export function appendJobHeaders(headers: string[], message: Message): number {
   for (const { header, read } of FIELDS) {
     const value = read(message);
     if (value !== undefined) headers.push(header, percentEncode(`${value}`));
   }
-  const { json, omitted } = encodeAttributes(message, HEADER_ATTRIBUTES_BYTES_MAX);
+  const json = encodeAttributes(message);
   if (json !== undefined) headers.push("KQueuey-Attributes", json);
-  if (omitted > 0) headers.push("KQueuey-Attributes-Omitted", `${omitted}`);
   for (const pair of traceContext(message)) headers.push(...pair);
+  return json?.length ?? 0;
 }
 
 /** Returns the message's W3C trace context as names and values, or nothing if it is malformed. */
@@ -101,25 +107,10 @@ function limited(text: string | undefined, bytesMax: number): string | undefined
   return text === undefined ? undefined : Buffer.from(text).toString("utf8", 0, bytesMax);
 }
 
-/** Encodes the attributes as a JSON object in printable ASCII, without the largest ones if it would be too long. */
-function encodeAttributes(
-  { attributes }: Message,
-  bytesMax: number,
-): { readonly json?: string; readonly omitted: number } {
-  if (Object.keys(attributes).length === 0) return { omitted: 0 };
-  const members = Object.entries(attributesToJson(attributes))
-    .map(([name, value]) => `${asciiJson(name)}:${asciiJson(value)}`)
-    .sort((a, b) => a.length - b.length);
-  let bytes = 1;
-  const kept = members.filter((member) => {
-    bytes += member.length + 1;
-    return bytes <= bytesMax;
-  });
-  return { json: `{${kept.join(",")}}`, omitted: members.length - kept.length };
-}
-
-function asciiJson(value: unknown): string {
-  return JSON.stringify(value).replace(
+/** Encodes the attributes, if there are any, as a JSON object in printable ASCII. */
+function encodeAttributes({ attributes }: Message): string | undefined {
+  if (Object.keys(attributes).length === 0) return undefined;
+  return JSON.stringify(attributesToJson(attributes)).replace(
     /[^ -~]/g,
     (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`,
   );

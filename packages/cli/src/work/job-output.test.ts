@@ -1,5 +1,6 @@
 /** Tests the parser of result documents. */
-import { expect, test } from "vitest";
+import { startTestCluster } from "@kqueuey/client/testing";
+import { expect, onTestFinished, test } from "vitest";
 import { OUTPUT_BYTES_MAX, parseResponseBody, parseResultFile } from "./job-output.ts";
 
 test.each(["9007199254740993", "1.0", "null", '"a\\\\"', '{"a": [1, "],\\"}:"], "result": {}}'])(
@@ -29,7 +30,7 @@ test.each([
   '{"result": "caf\xe9"}',
 ])("the document %s acknowledges its job with a warning", (document) => {
   for (const parse of [parseResultFile, parseResponseBody])
-    expect(parse(Buffer.from(document, "latin1"))).toEqual({
+    expect(parse(Buffer.from(document, "latin1"))).toMatchObject({
       followUps: [],
       warning: expect.stringContaining("ignored"),
     });
@@ -44,12 +45,26 @@ test("text after a document does not affect its result and follow-up messages", 
   });
 });
 
-test("a result of more than 64 KiB is dropped, and the follow-up messages are kept", () => {
-  const parse = (bytes: number) =>
-    parseResponseBody(Buffer.from(`{"result":"${"x".repeat(bytes - 2)}",${SEND}}`));
-  expect(parse(65_536)?.result).toHaveLength(65_536);
-  expect(parse(65_537)).toMatchObject({ result: undefined, followUps: [{ name: "q" }] });
-});
+test.each([
+  [parseResponseBody, '{"result": NaN}', "ignored the result document"],
+  [parseResultFile, "{'result': 1}", "ignored the result document"],
+  [parseResultFile, '{"reslut": 1}', "unknown field reslut"],
+  [parseResponseBody, `{"result":"${"x".repeat(65_535)}"}`, "the result has 65537 bytes"],
+])(
+  "a sender that waits for an unusable result gets the reason (%#)",
+  async (parse, document, reason) => {
+    const kq = await startTestCluster();
+    onTestFinished(() => kq.stop());
+    const client = kq.client();
+    await client.createQueue("q");
+    client
+      .queue("q")
+      .work(() => parse(Buffer.from(document))?.result, { onError: () => undefined });
+    await expect(client.queue("q").call("x")).rejects.toMatchObject({
+      details: { status: "done", lastError: expect.stringContaining(reason) },
+    });
+  },
+);
 
 test.each([
   [`{"result": NaN, ${SEND}}`, "JSON"],

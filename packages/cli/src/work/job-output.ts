@@ -12,10 +12,18 @@ export const OUTPUT_BYTES_MAX: number = 8 * 1_024 * 1_024;
 /** What a successful job produced. */
 export interface JobOutput {
   /** The result as JSON text. */
-  readonly result: Uint8Array | undefined;
+  readonly result: Uint8Array | UnreadableResult | undefined;
   readonly followUps: readonly FollowUp[];
   /** Says which part of the document was ignored, and why. */
   readonly warning?: string;
+}
+
+/**
+ * Replaces a result that the document has, or may have, but that cannot be read. The client cannot serialise it, and so
+ * completes the job with the reason. A sender that waits for the result then gets an error instead of an empty result.
+ */
+interface UnreadableResult {
+  toJSON(): never;
 }
 
 interface FollowUp {
@@ -29,6 +37,7 @@ export type Members = ReadonlyMap<string, string>;
 
 /** These fields distinguish a follow-up message from an application's own use of the name `send`. */
 const MESSAGE_FIELD = /"(queue|topic|body|bodyBase64|data)"\s*:/i;
+const RESULT_FIELD = /"result"\s*:/;
 const SEND_FIELD = /"send"\s*:\s*[[{]/;
 
 const decoder = new TextDecoder("utf-8", { fatal: true });
@@ -41,7 +50,7 @@ export function parseResultFile(bytes: Buffer): JobOutput | undefined {
     // The rest of an oversized file has not been read.
     const mayHaveMessages = bytes.length > OUTPUT_BYTES_MAX || MESSAGE_FIELD.test(bytes.toString());
     if (mayHaveMessages) throw invalidDocument(members);
-    return ignoredDocument(members);
+    return ignoredDocument(members, true);
   }
   return outputOf(members, ["result", "send"]);
 }
@@ -54,7 +63,7 @@ export function parseResponseBody(bytes: Buffer): JobOutput | undefined {
   const text = bytes.toString();
   const sendAt = text.search(SEND_FIELD);
   if (sendAt >= 0 && MESSAGE_FIELD.test(text.slice(sendAt))) throw invalidDocument(members);
-  return ignoredDocument(members);
+  return ignoredDocument(members, RESULT_FIELD.test(text));
 }
 
 /** Reads the JSON object at the start of `bytes`, or returns why it cannot. PHP may print warnings after it. */
@@ -82,15 +91,16 @@ export function outputOf(members: Members, fields?: readonly string[]): JobOutpu
     if (MESSAGE_FIELD.test(source)) throw invalidDocument(new Error(text));
     warnings.push(`ignored the ${text}`);
   }
+  // An unknown field may be a misspelt result.
+  const [unknownField] = warnings;
   const send = members.get("send") ?? "null";
   const hasMessages = MESSAGE_FIELD.test(send);
   if (!hasMessages && !/^(null|\[\s*\])$/.test(send))
     warnings.push("ignored the field send, because it is not a list of messages");
   const result = members.get("result");
-  const isTooLarge = Buffer.byteLength(result ?? "") > JOB_LIMITS.resultBytes.max;
-  if (isTooLarge) warnings.push("ignored the result, because it is larger than 64 KiB");
+  const missing = unknownField === undefined ? undefined : unreadableResult(unknownField);
   return {
-    result: result === undefined || isTooLarge ? undefined : Buffer.from(result),
+    result: result === undefined ? missing : Buffer.from(result),
     followUps: hasMessages ? parseFollowUps(send) : [],
     ...(warnings.length > 0 ? { warning: warnings.join("; ") } : {}),
   };
@@ -101,8 +111,17 @@ export function invalidDocument(cause: unknown): Error {
   return new Error(`the result document is invalid: ${errorMessage(cause)}`, { cause });
 }
 
-function ignoredDocument({ message }: Error): JobOutput {
-  return { result: undefined, followUps: [], warning: `ignored the result document: ${message}` };
+function ignoredDocument({ message }: Error, mayHaveResult: boolean): JobOutput {
+  const warning = `ignored the result document: ${message}`;
+  return { result: mayHaveResult ? unreadableResult(warning) : undefined, followUps: [], warning };
+}
+
+function unreadableResult(reason: string): UnreadableResult {
+  return {
+    toJSON: () => {
+      throw new Error(reason);
+    },
+  };
 }
 
 function parseFollowUps(source: string): FollowUp[] {

@@ -125,6 +125,16 @@ describe("results", () => {
       err: expect.stringMatching(/^sent \S+\n$/),
     });
   });
+
+  test("send --wait exits with 5 if the result could not be stored", async () => {
+    const { run, client } = await setUpJobs();
+    (await client()).queue("q").work(() => new Set([1]), { onError: () => undefined });
+    expect(await run("send", "q", "hi", "--wait", "1m")).toEqual({
+      code: 5,
+      out: "",
+      err: expect.stringContaining("has succeeded, but its result could not be stored"),
+    });
+  });
 });
 
 describe("options of send, ack and release", () => {

@@ -41,6 +41,7 @@ const STATUSES: Readonly<Record<JobStatus, readonly [text: string, code: ExitCod
     EXIT_CODE.refused,
   ],
 };
+const OMITTED = ["has succeeded, but its result could not be stored", EXIT_CODE.refused] as const;
 
 /** Registers `kqueuey message result`. */
 export function addMessageResult(parent: Command, context: CliContext): void {
@@ -80,7 +81,8 @@ export function addMessageResult(parent: Command, context: CliContext): void {
 /** Prints a result or the status of its message, and exits with the code of that status. */
 export function printResult(context: CliContext, options: ClusterOptions, result: JobResult): void {
   const { messageId, status, text, body, progress, lastError } = result;
-  const [description, exitCode] = STATUSES[status];
+  const isOmitted = status === "done" && lastError !== undefined;
+  const [description, exitCode] = isOmitted ? OMITTED : STATUSES[status];
   const isBinary = text === undefined && body.length > 0;
   const resultBase64 = isBinary ? Buffer.from(body).toString("base64") : undefined;
   if (options.json === true) {
