@@ -1,11 +1,12 @@
 /**
  * Runs jobs in the client's worker. A run's follow-up and result name its call, so that the checks can trace them.
  *
- * The handlers are as careless as real ones. They overwrite their messages, acknowledge some of them themselves,
- * return early after an abort, and leave work running when a batch fails.
+ * The handlers are as careless as real ones. They overwrite their messages, acknowledge some of them themselves
+ * together with their follow-ups, return early after an abort, and leave work running when a batch fails.
  */
 import { must } from "@kqueuey/base";
 import {
+  type BatchContext,
   type BatchHandler,
   batchHandler,
   DeadLetter,
@@ -29,7 +30,8 @@ const FATAL_FAILURE = new DeadLetter("this job is meant to fail");
 /** What a handler does about an abort. One that `finishes` takes its signal, and one that `ignores` it does not. */
 export const REACTIONS = ["returns", "ignores", "throws", "finishes"] as const;
 
-type HasSignal = Pick<MessageContext, "signal">;
+/** The signal of a call, and the context of each of its jobs. */
+type CallContext = Pick<BatchContext, "signal" | "job">;
 
 /** Starts a worker with a handler for single messages or for batches. */
 export function startManagedWorker(
@@ -41,7 +43,7 @@ export function startManagedWorker(
   const { plan, findings } = context;
   /** The messages whose leases the worker has reported as lost. A handler that ignores its signal learns it only so. */
   const lost = new WeakSet<Message>();
-  const perform = async (messages: Message[], from: HasSignal): Promise<Started<Message>[]> => {
+  const perform = async (messages: Message[], from: CallContext): Promise<Started<Message>[]> => {
     const reaction = must(REACTIONS[context.calls % REACTIONS.length], "a reaction");
     const signal = reaction === "ignores" ? undefined : from.signal;
     let started = startRuns(context, { worker, isManaged: true }, messages, (message) => {
@@ -52,7 +54,7 @@ export function startManagedWorker(
     for (const message of messages) overwrite(message);
     const workMs = workMsOf(started);
     if (workMs > 0) await app.sleep(workMs);
-    if (started.length > 1) started = await acknowledgeFirst(context, started);
+    if (started.length > 1) started = await acknowledgeFirst(context, started, from);
     if (messages.some((message) => lost.has(message)))
       for (const { run } of started) run.hadLostLease = true;
     const gaveUp = signal?.aborted === true && reaction !== "finishes";
@@ -68,9 +70,12 @@ export function startManagedWorker(
     return started;
   };
   const single: MessageHandler = async (message, job) => {
-    const [started] = await perform([message], job);
-    if (started && started.run.end !== "done") throw errorOf(context, started.run);
-    return started && produceOutputs(context, started.run, job);
+    const [started] = await perform([message], callContextOf(job));
+    if (started === undefined) return undefined;
+    if (started.run.end !== "done") throw errorOf(context, started.run);
+    if (!acknowledgesItself(started.run)) return produceOutputs(context, started.run, job);
+    await acknowledge(context, started, job);
+    return undefined;
   };
   const batch: BatchHandler = async (messages, marks) => {
     for (const { run, message } of await perform(messages, marks)) {
@@ -105,19 +110,43 @@ function overwrite({ body, attributes }: Message): void {
   Object.assign(attributes, { number: "overwritten" });
 }
 
-/** Lets some calls acknowledge their first job, if it has no outputs. Returns the runs that have not ended. */
+/** The signal is read only on demand, because reading it changes what the worker does after an abort. */
+function callContextOf(job: MessageContext): CallContext {
+  return {
+    get signal() {
+      return job.signal;
+    },
+    job: () => job,
+  };
+}
+
+/** Lets some calls acknowledge their first job before the others have ended. Returns the runs that have not ended. */
 async function acknowledgeFirst(
   context: WorkloadContext,
   started: Started<Message>[],
+  from: CallContext,
 ): Promise<Started<Message>[]> {
   const [first, ...others] = started;
-  if (first === undefined || context.rules.hasFollowUps) return started;
-  const { run, message } = first;
-  if (run.call % 3 > 0 || run.job.behaviour !== "good" || run.job.keepsResult) return started;
+  if (first === undefined || !acknowledgesItself(first.run)) return started;
   endRuns(context, [first]);
+  await acknowledge(context, first, from.job(first.message));
+  return others;
+}
+
+/** A job whose sender waits for the result is never acknowledged early, because its call would reject. */
+function acknowledgesItself({ call, job }: Run): boolean {
+  return call % 3 === 0 && job.behaviour === "good" && !job.keepsResult;
+}
+
+/** Adds the follow-up and then calls `ack`, which must store it. */
+async function acknowledge(
+  context: WorkloadContext,
+  { run, message }: Started<Message>,
+  job: MessageContext,
+): Promise<void> {
+  produceOutputs(context, run, job);
   context.findings.add("ownAcknowledgements");
   run.isEffective = await context.attempt(run.worker, message.ack());
-  return others;
 }
 
 /** Records that a call throws while its work continues, and what the repeats of its jobs must obey. */
