@@ -4,11 +4,7 @@
  */
 import { authorizationOf, isRecord, RELAXED_LIMITS } from "@kqueuey/contract";
 import { Admin } from "./admin/admin.ts";
-import {
-  BASIC_ATTRIBUTE_NAMES,
-  checkAttributes,
-  rejectUnknownAttributes,
-} from "./admin/attributes.ts";
+import { ATTRIBUTE_NAMES, checkAttributes } from "./admin/attributes.ts";
 import {
   purgeDeadLetters,
   redrive,
@@ -17,7 +13,6 @@ import {
 } from "./admin/dead-letter-admin.ts";
 import { ensureQueue } from "./admin/ensure-queue.ts";
 import { Inspector } from "./admin/inspect.ts";
-import { JOB_RULES } from "./admin/job-attributes.ts";
 import { exportMessages, lockExport, removeMessages } from "./admin/message-exports.ts";
 import type { MoveCalls } from "./admin/move-calls.ts";
 import type {
@@ -104,12 +99,11 @@ import {
   oneOf,
   type RulesOf,
   rejectMisplacedOptions,
-  validOptionsIn,
 } from "./validation/arguments.ts";
 import { caOf, checkAccessKey } from "./validation/credentials.ts";
 import { DataSchema } from "./validation/data-schema.ts";
 import { withEnvironment } from "./validation/environment.ts";
-import { warnUnknownOptions } from "./validation/unknown-options.ts";
+import { rejectOpaqueObject, rejectUnknownOptions } from "./validation/unknown-options.ts";
 
 const CLIENT: RulesOf<ClientOptions> = {
   endpoints: checkedLater,
@@ -205,8 +199,8 @@ class PooledClient implements ClusterClient, MoveCalls {
 
   constructor(options: ClientOptions) {
     checkValues({ ...options }, CLIENT);
-    // Tests may pass a whole test cluster as the options, so its extra properties must not cause warnings.
-    if (options.transport === undefined) warnUnknownOptions("createClient", options, CLIENT);
+    // Tests may pass a whole test cluster as the options, which has further properties.
+    if (options.transport === undefined) rejectUnknownOptions("createClient", options, CLIENT);
     checkAccessKey(options.accessKey);
     const authorization = options.accessKey && authorizationOf(options.accessKey);
     const ca = caOf(options.tls);
@@ -303,7 +297,6 @@ class PooledClient implements ClusterClient, MoveCalls {
     given: EnsureQueueOptions<WithDeadLetterQueue<WantedQueueAttributes>> = {},
   ): Promise<EnsuredQueue> {
     const { attributes = {}, ...options } = checkCreation("ensureQueue", name, given);
-    rejectUnknownAttributes(attributes);
     const { timers, timeoutMs } = this.#rpc;
     const deps = { admin: this.#admin, timers, timeoutMs: options.timeoutMs ?? timeoutMs };
     return ensureQueue(deps, name, { attributes: checkAttributes(name, attributes), ...options });
@@ -551,16 +544,13 @@ function checkCreation<Options extends CreateQueueOptions<object> | EnsureQueueO
 ): Partial<Options> {
   const queue = checkQueueName(name);
   if (isRecord(given)) {
-    rejectMisplacedOptions(
-      given,
-      [...BASIC_ATTRIBUTE_NAMES, ...validOptionsIn(given, JOB_RULES)],
-      `${call}("${queue}", { attributes: { … } })`,
-    );
+    rejectMisplacedOptions(given, ATTRIBUTE_NAMES, `${call}("${queue}", { attributes: { … } })`);
   }
   const options = checkOptions(call, given, CREATION);
   if (!("tags" in options) || options.tags === undefined) return options;
   if (!isRecord(options.tags))
     throw invalidValue("tags", options.tags, 'an object, such as { team: "shop" }');
+  rejectOpaqueObject("tags", options.tags, "INVALID_ARGUMENT");
   for (const [tag, text] of Object.entries(options.tags)) {
     if (typeof text !== "string") throw invalidValue(`tags.${tag}`, text, "a string");
   }

@@ -106,7 +106,10 @@ function contentOf(message: MessageObject): Content {
 function describeInvalid(message: MovedMessage, nowMs: number): string | undefined {
   const { body, attributes, groupId, slot, keepResultMs = 1 } = message.content;
   if (body.length === 0) return "the body is empty";
-  if (message.content.replace === false && slot === undefined) return "replace requires a slot";
+  const { replace, maxDelayMs } = message.content;
+  if (replace !== undefined && slot === undefined) return "replace requires a slot";
+  if (maxDelayMs !== undefined && (slot === undefined || replace === false))
+    return "maxDelayMs requires a slot, and cannot be combined with replace: false";
   const { key, originalKey } = message;
   for (const [name, id] of Object.entries({ key, originalKey, groupId, slot }))
     if (id !== undefined && !isTextId(id)) return `${name} must have ${TEXT_ID_FORM}`;

@@ -46,7 +46,7 @@ export function replaceOf({ attributes }: OutboxRow): unknown {
   return attributes?.[REPLACE];
 }
 
-/** Returns why the row's option `replace` is invalid, if it is. The client would only warn, and send the row. */
+/** Returns why the row's option `replace` is invalid, if it is. */
 export function describeInvalidReplace(row: OutboxRow): string | undefined {
   const replace = replaceOf(row);
   if (replace === undefined || (typeof replace === "boolean" && row.slot !== null))
@@ -61,8 +61,7 @@ export function messageOf(row: OutboxRow): NewMessage {
     body: row.body ?? row.binary_body ?? "",
     attributes: row.attributes === null ? undefined : attributes,
     groupId: row.group_id ?? undefined,
-    // The client would ignore an invalid `key` with a warning, but it refuses an invalid `deduplicationId`.
-    deduplicationId: row.key ?? undefined,
+    key: row.key ?? undefined,
     delayMs: row.delay_ms === null ? undefined : Math.max(0, row.delay_ms),
     priority: row.priority ?? undefined,
     slot: row.slot ?? undefined,

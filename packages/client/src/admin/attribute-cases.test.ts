@@ -6,7 +6,7 @@
 import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { KQueueyError } from "@kqueuey/contract";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import type { Client } from "../api/deprecated-types.ts";
 import { startTestCluster } from "../testing/index.ts";
 
@@ -30,8 +30,6 @@ async function run(client: Client, queue: string, input: string): Promise<readon
 
 test("the client gives the recorded result for each attribute value", async () => {
   const cluster = await startTestCluster();
-  const warnings = vi.spyOn(process, "emitWarning").mockReturnValue();
-  onTestFinished(() => warnings.mockRestore());
   onTestFinished(() => cluster.stop());
   const client = cluster.client();
   await client.createQueue("dead");

@@ -33,7 +33,7 @@ import {
   oneOf,
   type Rules,
 } from "../validation/arguments.ts";
-import { warnUnknownOptions } from "../validation/unknown-options.ts";
+import { rejectUnknownOptions } from "../validation/unknown-options.ts";
 import { checkJobAttributes, JOB_RULES, jobAttributesMessage } from "./job-attributes.ts";
 
 const CODE = { code: "INVALID_ATTRIBUTE" } as const;
@@ -63,29 +63,11 @@ const OBJECTS: Readonly<Record<string, string>> = {
   fifo: '{ deduplicationScope: "queue", contentBasedDeduplication: true }',
   fairness: "{ inFlightMin: 30, inFlightPercent: 10 }",
 };
-/** The names of the queue attributes other than those of job control. */
-export const BASIC_ATTRIBUTE_NAMES: readonly string[] = [
-  ...Object.keys(NUMBERS),
-  ...Object.keys(OBJECTS),
-];
-const ATTRIBUTE_NAMES: readonly string[] = [...BASIC_ATTRIBUTE_NAMES, ...Object.keys(JOB_RULES)];
+const ATTRIBUTES = { ...NUMBERS, ...OBJECTS, ...JOB_RULES };
+/** The names of all queue attributes. */
+export const ATTRIBUTE_NAMES: readonly string[] = Object.keys(ATTRIBUTES);
 
-/** Throws INVALID_ATTRIBUTE if `attributes` has a property that is not a queue attribute, or not of its type. */
-export function rejectUnknownAttributes(attributes: unknown): void {
-  if (!isRecord(attributes)) return;
-  const unknown = Object.keys(attributes).find((name) => !ATTRIBUTE_NAMES.includes(name));
-  if (unknown === undefined) {
-    checkValues(normalise(attributes, JOB_RULES), JOB_RULES, CODE);
-    return;
-  }
-  const text = `unknown queue attribute ${unknown}; valid attributes are ${ATTRIBUTE_NAMES.join(", ")}`;
-  throw new KQueueyError("INVALID_ATTRIBUTE", text, { details: { attribute: unknown } });
-}
-
-/**
- * Returns the attributes to use. Throws INVALID_ATTRIBUTE for values that the server would reject, and warns about
- * unknown properties.
- */
+/** Returns the attributes to use. Throws INVALID_ATTRIBUTE for unknown ones, and for values that the server rejects. */
 export function checkAttributes<Attributes extends object>(
   queue: string,
   given: WithDeadLetterQueue<Attributes>,
@@ -95,7 +77,7 @@ export function checkAttributes(queue: string, given: object): object {
     const expected = "an object, such as { visibilityTimeoutMs: 60000 }";
     throw invalidValue("attributes", given, expected, CODE.code);
   }
-  warnUnknownOptions("attributes", given, { ...NUMBERS, ...OBJECTS, ...JOB_RULES });
+  rejectUnknownOptions("attributes", given, ATTRIBUTES, CODE.code);
   const retention = given["retentionMs"] === null && { retentionMs: 0 };
   const attributes: Readonly<Record<string, unknown>> = normalise(
     { ...withAttemptsInPolicy(given), ...retention },
@@ -129,9 +111,9 @@ function withAttemptsInPolicy(
 function checkObject(name: string, given: Readonly<Record<string, unknown>>): object {
   const options = { prefix: `${name}.`, required: name !== "fifo", ...CODE };
   const rules = { fifo: FIFO, fairness: FAIRNESS }[name] ?? DEAD_LETTER;
+  rejectUnknownOptions(name, given, rules, CODE.code);
   const value = normalise(given, rules);
   checkValues(value, rules, options);
-  warnUnknownOptions(name, value, rules);
   return value;
 }
 

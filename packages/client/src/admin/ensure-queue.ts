@@ -16,7 +16,6 @@ import type {
 import type { CreateQueueOptions, EnsuredQueue, EnsureQueueOptions } from "../api/queue-types.ts";
 import type { Timers } from "../api/transport.ts";
 import type { CallOptions } from "../api/types.ts";
-import { warnOnce } from "../validation/unknown-options.ts";
 import type { Admin } from "./admin.ts";
 import { jobAttributesMessage } from "./job-attributes.ts";
 
@@ -51,10 +50,8 @@ export async function ensureQueue(
       continue;
     }
     if (Object.entries(tags).some(([tag, text]) => found.tags[tag] !== text)) {
-      warnOnce(
-        `ensureQueue does not change the tags of the existing queue ${name}`,
-        () => "use the SQS action TagQueue",
-      );
+      const text = `the queue ${name} has other tags, which ensureQueue cannot change: omit tags, or use the SQS action TagQueue`;
+      throw new KQueueyError("QUEUE_EXISTS", text, { details: { queue: name } });
     }
     const changes = differences(name, found.attributes, keepingOverrides(found.attributes, wanted));
     const changed = Object.keys(changes) as (keyof QueueAttributes)[];

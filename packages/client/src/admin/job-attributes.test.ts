@@ -1,5 +1,5 @@
 /** Tests the job control attributes of queues. */
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { startJobCluster } from "../../test/job-cluster.ts";
 import { js } from "../../test/untyped.ts";
 
@@ -45,7 +45,7 @@ test("invalid job attributes are rejected with an error that names them", async 
   const cases: [object, string][] = [
     [{ retry: { maxMs: 5 } }, "retry.initialMs"],
     [{ retry: { initialMs: 5, attempts: 3 } }, "set the queue attribute attempts"],
-    [{ limit: { inflight: 5 } }, '"inflight"'],
+    [{ limit: { inflight: 5 } }, "no option inflight: did you mean inFlight?"],
     [{ limit: 5 }, "limit is 5"],
     [{ groupLimit: { rate: { count: 0 } } }, "groupLimit.rate.count"],
     [{ groupOverrides: { "": {} } }, 'is ""'],
@@ -60,15 +60,11 @@ test("invalid job attributes are rejected with an error that names them", async 
   }
 });
 
-test("a program's own properties with the names of job options are still ignored with a warning", async () => {
-  const warned = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-  onTestFinished(() => warned.mockRestore());
-  const { client, queue } = await startJobCluster(js({ retry: 3 }));
-  await queue.send(js({ data: 1, slot: 4 }));
-  expect((await client.describeQueue("q")).attributes.retry).toBeUndefined();
-  expect((await client.peekMessages("q")).messages[0]?.job).toBeUndefined();
-  expect(warned.mock.calls.map(([text]) => text)).toEqual([
-    expect.stringContaining("attribute retry is ignored"),
-    expect.stringContaining("slot of a message is ignored"),
-  ]);
+test("createQueue refuses an attribute that it would not apply", async () => {
+  const { client } = await startJobCluster();
+  const deadLetter = { queue: "other", maximumReceives: 3, name: "n" };
+  for (const attributes of [{ retry: 3 }, { retention: 60_000 }, { deadLetter }]) {
+    const created = client.createQueue("n", js({ attributes }));
+    await expect(created).rejects.toMatchObject({ code: "INVALID_ATTRIBUTE" });
+  }
 });

@@ -32,7 +32,7 @@ import {
   type Rules,
   type RulesOf,
 } from "../validation/arguments.ts";
-import { warnOnce } from "../validation/unknown-options.ts";
+import { rejectOpaqueObject, rejectUnknownOptions } from "../validation/unknown-options.ts";
 
 const CODE = "INVALID_ATTRIBUTE";
 
@@ -51,9 +51,6 @@ export const JOB_RULES: Rules = {
   groupOverrides: isObjectLike('{ "customer-7": { inFlight: 20 } }'),
   ...Object.fromEntries(JOB_SCALARS.map((row) => [row.name, ruleOf(row)])),
 } satisfies RulesOf<Omit<JobAttributes, JobScalar["name"]>>;
-const NUMBER_NAMES: ReadonlySet<string> = new Set(
-  JOB_SCALARS.filter(({ type }) => type !== "flag").map(({ name }) => name),
-);
 const RETRY: RulesOf<RetryPolicy> = {
   initialMs: isRetryDelay,
   maxMs: isRetryDelay,
@@ -78,13 +75,7 @@ export function checkJobAttributes(
     const expected = value === undefined ? undefined : rule(value);
     if (given[name] === null) checked[name] = null;
     else if (expected === undefined) checked[name] = checkAttribute(name, value);
-    else if (NUMBER_NAMES.has(name) && typeof value === "number")
-      throw invalidValue(name, value, expected, CODE);
-    else {
-      // Releases before 0.5.0 ignored these names, so a value of another type is the program's own property.
-      warnOnce(`the queue attribute ${name} is ignored`, () => `it must be ${expected}`);
-      checked[name] = undefined;
-    }
+    else throw invalidValue(name, value, expected, CODE);
   }
   return checked;
 }
@@ -103,6 +94,7 @@ function checkAttribute(name: string, value: unknown): unknown {
   }
   if (name === "retry") return checkProperties(name, value, RETRY, "initialMs");
   if (name !== "groupOverrides") return checkLimit(name, value);
+  rejectOpaqueObject(name, value, CODE);
   const entries = Object.entries(value);
   const { max } = JOB_LIMITS.groupOverrides;
   if (entries.length > max) {
@@ -123,7 +115,6 @@ function checkLimit(name: string, given: unknown): object {
   return { ...limit, rate: checkProperties(`${name}.rate`, limit["rate"], RATE, "count") };
 }
 
-/** An unknown property is an error, because a misspelled limit would otherwise limit nothing. */
 function checkProperties(
   name: string,
   given: unknown,
@@ -132,10 +123,7 @@ function checkProperties(
 ): Readonly<Record<string, unknown>> {
   const known = Object.keys(rules).join(", ");
   if (!isRecord(given)) throw invalidValue(name, given, `an object with ${known}`, CODE);
-  const unknown = Object.keys(given).find((property) => !Object.hasOwn(rules, property));
-  if (unknown !== undefined) {
-    throw invalidValue(`a property of ${name}`, unknown, `one of ${known}`, CODE);
-  }
+  rejectUnknownOptions(name, given, rules, CODE);
   const value = normalise(given, rules);
   checkValues(value, rules, { prefix: `${name}.`, code: CODE });
   if (required === undefined || value[required] !== undefined) return value;

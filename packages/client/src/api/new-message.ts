@@ -42,15 +42,15 @@ export interface MessageOptions extends JobOptions {
 export interface BodyMessage<Data = unknown> extends MessageOptions {
   /** The body, which must not be empty. */
   readonly body: string | Uint8Array;
-  /** It is ignored, because the message has a body. This lets a received message be sent on as it is. */
+  /** Only a received message that is sent on as it is may have `data` besides its body. */
   readonly data?: Data | undefined;
 }
 
 /** A message whose body is a value serialised as JSON. */
 export interface DataMessage<Data> extends MessageOptions {
   /**
-   * Any JSON-serialisable value. Consumers read it as `message.data`. The rules of `JSON.stringify` apply: a `Set` or
-   * `Map` arrives as `{}`, `NaN` and `Infinity` as `null`, and a `Date` as a string.
+   * Any JSON-serialisable value. Consumers read it as `message.data`, where a `Date` is a string. The send throws if
+   * JSON would lose a value, such as a `Set`, a `Map`, an `Error` or `NaN`.
    */
   readonly data: Data;
   readonly body?: undefined;

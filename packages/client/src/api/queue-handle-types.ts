@@ -1,13 +1,7 @@
 /** Public types for queue handles and handlers. */
 
 import type { CallOptions } from "./call-options.ts";
-import type {
-  BodyMessage,
-  DataMessage,
-  JobOptions,
-  NewMessage,
-  RawMessage,
-} from "./new-message.ts";
+import type { NewMessage, RawMessage } from "./new-message.ts";
 import type {
   ListSchedulesOptions,
   PutScheduleOptions,
@@ -50,18 +44,11 @@ export interface QueueHandle<
   /** The name of the queue. */
   readonly name: string;
   /** Sends one message. Resolves once a quorum of nodes has it on disk. Concurrent sends are batched automatically. */
-  send(message: Sendable<Data, Raw>, options?: CallOptions): Promise<Sent>;
-  /** The same method. Type inference and `Parameters` use this last overload. */
   send(message: NewMessage<Data, Raw>, options?: CallOptions): Promise<Sent>;
   /**
    * Sends many messages in as many batches as needed. An async iterable is read no faster than its messages are sent.
    * This is the fastest way to send, because it creates no promise per message.
    */
-  sendBatch(
-    messages: Iterable<Sendable<Data, Raw>> | AsyncIterable<Sendable<Data, Raw>>,
-    options?: SendBatchOptions,
-  ): Promise<SendBatchResult>;
-  /** The same method. Type inference and `Parameters` use this last overload. */
   sendBatch(
     messages: Iterable<NewMessage<Data, Raw>> | AsyncIterable<NewMessage<Data, Raw>>,
     options?: SendBatchOptions,
@@ -142,15 +129,6 @@ export interface QueueHandle<
   /** Sends a schedule's message now, even if the schedule is paused. The next run is unchanged. */
   runSchedule(name: string, options?: CallOptions): Promise<{ readonly messageId: string }>;
 }
-
-/**
- * A {@link NewMessage}, or an existing object whose own properties are named like job options, such as a database row
- * with a numeric `priority`. The options in an object literal are still checked.
- */
-type Sendable<Data, Raw> =
-  | NewMessage<Data, Raw>
-  | Omit<DataMessage<Data>, keyof JobOptions>
-  | (Raw extends BodyMessage ? Omit<Raw, keyof JobOptions> : never);
 
 /**
  * `Then` if the queue handle has a result type, and `Otherwise` if that type is `any`, `unknown` or `void`. The first

@@ -25,6 +25,7 @@ import type {
 } from "../api/admin-types.ts";
 import type { CallOptions } from "../api/call-options.ts";
 import { featureLevelError, offers } from "../compatibility/feature-levels.ts";
+import { rejectUnknownOptions } from "../validation/unknown-options.ts";
 import { attemptCall } from "./admin-attempt.ts";
 import { AdminRetries, type Effect, type RetryOptions } from "./admin-retries.ts";
 import { downloadBackup } from "./backup-download.ts";
@@ -69,6 +70,20 @@ const EFFECTS: Readonly<Record<AdminMethod, Effect>> = {
 
 /** How long a follower may take to discard lost messages, after the leader has done so. */
 const FOLLOWER_TIMEOUT_MS = 10_000;
+/** The options besides `signal` and `timeoutMs`. Ignoring a misspelt `dryRun` or `expiresInMs` would be unsafe. */
+const OWN_OPTIONS: { readonly [Name in AdminMethod | keyof ClusterAdmin]?: readonly string[] } = {
+  inviteMember: ["replaces", "lastsMs"],
+  removeMember: ["dryRun"],
+  drainMember: ["undo"],
+  changePlan: ["stopped", "replicas"],
+  recoverGroup: ["from", "empty"],
+  listKeys: ["after", "limit"],
+  createKey: ["allow", "limits", "expiresInMs"],
+  updateKey: ["allow", "limits"],
+  rotateKey: ["keepOldMs"],
+  secureCluster: ["secret"],
+  openBackup: ["rank"],
+};
 const LIMIT_NAMES = ["callsPerSecond", "bytesPerSecond", "connections", "queues"] as const;
 
 /** Creates an admin client that sends its requests with `options.fetch`. */
@@ -99,6 +114,7 @@ class Caller {
     options: CallOptions = {},
     effect: Effect = EFFECTS[name],
   ): Promise<AdminResponse<M>> {
+    checkOptionNames(name, options);
     return this.retries.run(effect, options, this.prepare(name, fields));
   }
 
@@ -236,6 +252,7 @@ function keyCalls(caller: Caller): Pick<ClusterAdmin, KeyCall> {
       return newKeyOf(await caller.call("rotateKey", { id, ...grace }, options));
     },
     async revokeKey(id, options = {}) {
+      checkOptionNames("revokeKey", options);
       const revoke = caller.prepare("revokeKey", { id });
       // Any page of the list reports the authentication mode.
       const list = caller.prepare("listKeys", { limit: 1 });
@@ -263,6 +280,7 @@ async function createKey(
   id: string,
   options: Partial<Parameters<ClusterAdmin["createKey"]>[1]>,
 ): Promise<NewAccessKey> {
+  checkOptionNames("createKey", options);
   const { allow, limits, expiresInMs } = options;
   const expires = expiresInMs !== undefined;
   const expiry = expires && { expiresInMs: uint64("expiresInMs", expiresInMs) };
@@ -279,6 +297,7 @@ async function createKey(
 function dataCalls(caller: Caller): Pick<ClusterAdmin, DataCall> {
   return {
     async openBackup(options = {}) {
+      checkOptionNames("openBackup", options);
       const { signal = new AbortController().signal, rank = () => 0 } = options;
       // The backup must include everything that the nodes have applied by now.
       caller.retries.refresh();
@@ -307,6 +326,7 @@ function dataCalls(caller: Caller): Pick<ClusterAdmin, DataCall> {
       };
     },
     async discardLostMessages(lost, options = {}) {
+      checkOptionNames("discardLostMessages", options);
       const all = lost.map(({ entry, offset, group = 0 }) => ({
         entry: uint64("entry", entry),
         offset,
@@ -332,6 +352,11 @@ function dataCalls(caller: Caller): Pick<ClusterAdmin, DataCall> {
       });
     },
   };
+}
+
+function checkOptionNames(call: keyof typeof OWN_OPTIONS, options: object): void {
+  const names = ["signal", "timeoutMs", ...(OWN_OPTIONS[call] ?? [])];
+  rejectUnknownOptions(call, options, Object.fromEntries(names.map((name) => [name, true])));
 }
 
 function planOf(response: PlanResponse): PlacementPlan {

@@ -4,7 +4,7 @@ import type { ExtendOptions, ReleaseOptions } from "../api/types.ts";
 import { offers } from "../compatibility/feature-levels.ts";
 import { warnProgressUnsupported } from "../compatibility/progress-warning.ts";
 import { failureText, storedReason } from "../failures/failure-text.ts";
-import { warnOnce } from "../validation/unknown-options.ts";
+import { invalidValue } from "../validation/arguments.ts";
 import type { OperationArguments } from "./receipt-operation.ts";
 
 /** Returns the arguments of a release. */
@@ -27,11 +27,9 @@ export function extendArguments(
   return { ms, progress };
 }
 
-/** Releases before 0.5.0 ignored these options with a warning, so a value that has no text is still ignored. */
 function textOf(name: string, value: unknown): string | undefined {
   if (value === undefined || typeof value === "string") return value;
   if (typeof value === "number") return String(value);
   if (value instanceof Error) return failureText(value);
-  warnOnce(`the option ${name} is ignored`, () => "it must be a string");
-  return undefined;
+  throw invalidValue(name, value, "a string");
 }

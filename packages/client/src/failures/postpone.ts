@@ -1,7 +1,8 @@
 /** The value that a handler throws to run its message later without using an attempt. */
 import { JOB_LIMITS } from "@kqueuey/contract";
 import { invalidValue } from "../validation/arguments.ts";
-import { type RetryLaterOptions, wholeMs } from "./retry-later.ts";
+import { rejectUnknownOptions } from "../validation/unknown-options.ts";
+import { RETRY_OPTIONS, type RetryLaterOptions, wholeMs } from "./retry-later.ts";
 
 /**
  * Throw this from a handler to run the message again later. It is not a failure: the delivery does not count as an
@@ -30,6 +31,7 @@ export class Postpone extends Error {
     if (delayMs === undefined && holdGroupMs === undefined) {
       throw invalidValue("the argument of Postpone", options, "{ delayMs } or { holdGroupMs }");
     }
+    rejectUnknownOptions("Postpone", options, RETRY_OPTIONS);
     this.holdGroupMs = wholeMs("holdGroupMs", holdGroupMs, JOB_LIMITS.holdGroupMs.max);
     const ownMs = wholeMs("delayMs", delayMs, JOB_LIMITS.retryDelayMs.max);
     this.delayMs = Math.max(ownMs ?? 0, this.holdGroupMs ?? 0);

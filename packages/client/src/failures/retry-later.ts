@@ -1,6 +1,7 @@
 /** The error with which a handler chooses when its message, or its whole message group, is tried again. */
 import { JOB_LIMITS } from "@kqueuey/contract";
 import { checkRange } from "../validation/arguments.ts";
+import { rejectUnknownOptions } from "../validation/unknown-options.ts";
 
 /** Options of {@link RetryLater} and {@link Postpone}. */
 export interface RetryLaterOptions extends ErrorOptions {
@@ -12,6 +13,13 @@ export interface RetryLaterOptions extends ErrorOptions {
    */
   readonly holdGroupMs?: number | undefined;
 }
+
+/** The names in `RetryLaterOptions`. */
+export const RETRY_OPTIONS: Record<keyof RetryLaterOptions, true> = {
+  delayMs: true,
+  holdGroupMs: true,
+  cause: true,
+};
 
 /**
  * Throw this from a handler to fail the attempt with a delay of your choice, or to suspend the message's group, for
@@ -33,9 +41,10 @@ export class RetryLater extends Error {
   readonly delayMs: number | undefined;
   readonly holdGroupMs: number | undefined;
 
-  /** Throws `INVALID_ARGUMENT` if a time is out of range. */
+  /** Throws `INVALID_ARGUMENT` for an unknown option, or a time that is out of range. */
   constructor(message: string, options: RetryLaterOptions = {}) {
     super(message, options);
+    rejectUnknownOptions("RetryLater", options, RETRY_OPTIONS);
     this.delayMs = wholeMs("delayMs", options.delayMs, JOB_LIMITS.retryDelayMs.max);
     this.holdGroupMs = wholeMs("holdGroupMs", options.holdGroupMs, JOB_LIMITS.holdGroupMs.max);
   }

@@ -19,7 +19,7 @@ import { storedReason } from "../failures/failure-text.ts";
 import { type OutgoingMessage, toOutgoingMessage } from "../producer/outgoing-message.ts";
 import type { LeaseHolder } from "../rpc/call.ts";
 import { checkQueueName, checkTopicName } from "../validation/arguments.ts";
-import { jsonOf } from "../validation/data-schema.ts";
+import { jsonOf } from "../validation/lossless-json.ts";
 
 /** A validated message and the name of its queue or topic. */
 interface FollowUp {
@@ -137,7 +137,6 @@ export class FollowUps {
   }
 }
 
-/** Decoding replaces invalid UTF-8 in a text attribute, which would make the request malformed. */
 function copyAttribute({ name, type, value }: HotAttributeInput): HotAttributeInput {
   if (typeof value === "string") return { name, type, value };
   const copy = Buffer.from(value);

@@ -39,7 +39,7 @@ import {
   type Rule,
   type RulesOf,
 } from "../validation/arguments.ts";
-import { withoutIndex } from "../validation/unknown-options.ts";
+import { rejectUnknownOptions, withoutIndex } from "../validation/unknown-options.ts";
 import { cancelMessage, redriveMessage, rescheduleMessage } from "./message-changes.ts";
 
 const COMPLETION: RulesOf<Completion> = {
@@ -141,10 +141,12 @@ export abstract class BaseQueue {
     const traced = (message: NewMessage) => this.#deps.tracing?.followUp(message, job) ?? message;
     for (const entry of send) {
       rejectMessageOptions(entry);
+      rejectUnknownOptions("an entry of send", entry, { queue: true, message: true });
       followUps.add("queue", entry.queue, traced(entry.message));
     }
     for (const entry of publish) {
       rejectMessageOptions(entry);
+      rejectUnknownOptions("an entry of publish", entry, { topic: true, message: true });
       followUps.add("topic", entry.topic, traced(entry.message));
     }
     // In a handler, an exception would fail the job. Elsewhere the caller can still complete it with another result.

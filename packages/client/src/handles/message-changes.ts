@@ -26,7 +26,7 @@ import {
   oneOf,
   type RulesOf,
 } from "../validation/arguments.ts";
-import { warnUnknownOptions } from "../validation/unknown-options.ts";
+import { rejectUnknownOptions } from "../validation/unknown-options.ts";
 
 const CANCEL_RULES: RulesOf<CancelOptions> = { ...CALL_RULES, running: oneOf(true, false) };
 const UNCHANGED = ["in_flight", "moving", "gone"] as const;
@@ -93,6 +93,9 @@ function targetOf(target: MessageTarget | KeyTarget): {
   if (typeof target === "string") return { case: "messageId", value: target };
   const { slot, key }: { slot?: string; key?: string } = isRecord(target) ? target : {};
   checkValues({ slot, key }, { slot: isId, key: isId });
+  if (slot !== undefined && key !== undefined)
+    throw invalidValue("the target", target, "either { slot } or { key }, not both");
+  if ((slot ?? key) !== undefined) rejectUnknownOptions("the target", target, { slot, key });
   if (slot !== undefined) return { case: "slot", value: slot };
   if (key !== undefined) return { case: "deduplicationId", value: key };
   const expected =
@@ -110,7 +113,7 @@ function requirementOf(target: ReturnType<typeof targetOf>): Requirement | undef
 function delayUntil(to: DueTime, { timers }: QueueCalls): number {
   if (isRecord(to)) {
     checkMessageOptions(to);
-    warnUnknownOptions("the new time", to, { delayMs: true, at: true });
+    rejectUnknownOptions("the new time", to, { delayMs: true, at: true });
     const delayMs = delayOf(to, timers);
     if (delayMs !== undefined) return delayMs;
   }

@@ -6,6 +6,7 @@ import { requires } from "../compatibility/requirements.ts";
 import { protobufCall } from "../rpc/protobuf-call.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
 import { CALL_RULES, checkOptions, checkQueueName, invalidValue } from "../validation/arguments.ts";
+import { rejectUnknownOptions } from "../validation/unknown-options.ts";
 import { toOutgoingMessage } from "./outgoing-message.ts";
 import { toProtobufMessage } from "./protobuf-message.ts";
 
@@ -22,6 +23,12 @@ export async function importMessages(
   const queue = checkQueueName(name);
   if (!hasImportIds(imported))
     throw invalidValue("messages", imported, "an array of objects with an importId");
+  for (const each of imported)
+    rejectUnknownOptions("an imported message", each, {
+      importId: true,
+      message: true,
+      order: true,
+    });
   const traits = { name, isFifo: isFifoQueueName(name), timers: rpc.timers };
   const messages = imported.map(({ importId, message, order }) => ({
     importId,

@@ -1,9 +1,10 @@
 /** Validates the messages that users send and converts them to the form that the codec encodes. */
 
-import { Buffer } from "node:buffer";
+import { Buffer, isUtf8 } from "node:buffer";
 import {
   type HotAttributeInput,
   type HotJobOptions,
+  isBinaryType,
   isRecord,
   KQueueyError,
   RELAXED_LIMITS,
@@ -26,14 +27,21 @@ import {
   invalidValue,
   isId,
   isTraceHeader,
+  isWellFormed,
+  normalise,
   type RulesOf,
   rejectMisplacedOptions,
   roundUp,
-  validOptionsIn,
 } from "../validation/arguments.ts";
-import { InvalidMessage, jsonOf } from "../validation/data-schema.ts";
-import { warnNotStored, warnOnce } from "../validation/unknown-options.ts";
+import { InvalidMessage } from "../validation/data-schema.ts";
+import { jsonOf } from "../validation/lossless-json.ts";
+import {
+  rejectOpaqueObject,
+  rejectUnknownOptions,
+  rejectUnstoredProperties,
+} from "../validation/unknown-options.ts";
 import { epochMsOf, isTime, wallMsOf } from "./due-time.ts";
+import { forwardedMessage, isReceived } from "./forwarded-message.ts";
 import { JOB_OPTIONS, jobOptionsOf } from "./job-options.ts";
 
 /** A message ready for encoding, with its size as the size limits count it. */
@@ -50,7 +58,6 @@ export interface OutgoingMessage {
 }
 
 const MESSAGE_BYTES_MAX = RELAXED_LIMITS.maximumMessageBytes.max;
-const UNPAIRED_SURROGATE = /\p{Surrogate}/u;
 
 /** The properties of a queue or topic that affect message validation. */
 export interface QueueTraits {
@@ -77,12 +84,9 @@ const MESSAGE: RulesOf<BodyMessage> = {
   data: checkedLater,
   body: checkedLater,
   ...ALL_OPTIONS,
-  replace: checkedLater,
 };
-const IGNORED_BECAUSE = {
-  data: "it was not stored, because the message also has a body; to store both, send { data: { body, data } }",
-  key: "it must be 1 to 128 characters without control characters, on a message without deduplicationId",
-};
+const OPTION_NAMES = Object.keys(ALL_OPTIONS);
+const TYPED_ATTRIBUTE = { type: checkedLater, value: checkedLater };
 
 /** Validates and converts a message. Throws INVALID_MESSAGE, INVALID_ARGUMENT or MESSAGE_TOO_LARGE. */
 export function toOutgoingMessage(
@@ -103,32 +107,37 @@ export function toOutgoingMessage(
   }
   checkIsObject(input);
   if (input instanceof InvalidMessage) throw input.error;
-  // A received message has many other properties, and reading its `data` may throw.
-  const isForwarded = "receiptHandle" in input;
-  const options = input.body === undefined ? input : withoutForeignOptions(input, queue.timers);
+  const content = isReceived(input) ? forwardedMessage(input) : input;
+  const body = bodyOf(content);
+  const options = hasOnlyContent(content) ? content : optionsOf(content);
   checkMessageOptions(options);
   const { traceHeader, groupId, key, deduplicationId = key } = options;
   const delayMs = delayOf(options, queue.timers);
-  const body = bodyOf(input);
-  if (!isForwarded && !hasOnlyContent(input)) warnNotStored("a message", input, MESSAGE);
-  if (!isForwarded && input.body !== undefined && input.data !== undefined) warnIgnored("data");
   if (queue.isFifo) checkFifo({ groupId, delayMs }, queue);
-  const attributes = input.attributes === undefined ? undefined : attributesOf(input.attributes);
+  const attributes =
+    options.attributes === undefined ? undefined : attributesOf(options.attributes);
   const bodyBytes = sizeOfBody(body);
   const bytes = checkSize(attributes?.reduce(addAttributeSize, bodyBytes) ?? bodyBytes);
   const message = { body, delayMs, attributes, traceHeader, bodyBytes, bytes };
-  const job = jobOptionsOf(input, queue.isFifo);
+  const job = jobOptionsOf(options, queue.isFifo);
   if (groupId === undefined && deduplicationId === undefined && job === undefined) return message;
   return { groupId, deduplicationId, job, ...message };
 }
 
 /** Recognises the most common messages several times as fast as a lookup of each property in the table of rules. */
-function hasOnlyContent(message: object): boolean {
+function hasOnlyContent(message: MessageOptions): boolean {
+  if (message.attributes === null || message.traceHeader === null) return false;
   for (const name in message) {
     if (name !== "body" && name !== "data" && name !== "attributes" && name !== "traceHeader")
       return false;
   }
   return true;
+}
+
+/** Returns the options of a message, with `null` and numbers as text converted. Throws for an unknown property. */
+export function optionsOf(message: MessageOptions): MessageOptions {
+  rejectUnstoredProperties("a message", message, MESSAGE);
+  return isRecord(message) ? normalise(message, ALL_OPTIONS) : message;
 }
 
 /** Throws INVALID_ARGUMENT if an option of a message is invalid or contradicts another. */
@@ -150,31 +159,14 @@ export function checkMessageOptions(options: MessageOptions): void {
   }
 }
 
-/**
- * Release 0.1.0 had no `at` or `key`, so a message with a body may have properties of those names that mean something
- * else. A `key` that cannot be used is ignored with a warning. An `at` is ignored only if it asks for no wait.
- */
-function withoutForeignOptions(message: MessageOptions, timers: Timers): MessageOptions {
-  const { delayMs, at, traceHeader, groupId, key, deduplicationId } = message;
-  const isForeignAt =
-    at === null || (at !== undefined && delayMs !== undefined && epochMsOf(at) <= wallMsOf(timers));
-  const isForeignKey =
-    key !== undefined && (isId(key) !== undefined || (deduplicationId ?? key) !== key);
-  if (!isForeignAt && !isForeignKey) return message;
-  if (isForeignKey) warnIgnored("key");
-  const usable = { at: isForeignAt ? undefined : at, key: isForeignKey ? undefined : key };
-  return { delayMs, traceHeader, groupId, deduplicationId, ...usable };
-}
-
-function warnIgnored(name: keyof typeof IGNORED_BECAUSE): void {
-  warnOnce(`the property ${name} of a message is ignored`, () => IGNORED_BECAUSE[name]);
-}
-
 /** Throws if `options`, which are not a message, have an option that belongs in the message. */
 export function rejectMessageOptions(options: unknown): void {
   if (!isRecord(options)) return;
-  const names = validOptionsIn(options, ALL_OPTIONS);
-  rejectMisplacedOptions(options, names, "it in the message, such as { data: …, delayMs: 5000 }");
+  rejectMisplacedOptions(
+    options,
+    OPTION_NAMES,
+    "it in the message, such as { data: …, delayMs: 5000 }",
+  );
 }
 
 /** Returns the delay that `delayMs` or `at` asks for. Throws INVALID_ARGUMENT if `at` is too far away. */
@@ -187,17 +179,23 @@ export function delayOf({ delayMs, at }: MessageOptions, timers: Timers): number
 }
 
 function bodyOf(message: BodyMessage | DataMessage<unknown>): string | Uint8Array {
-  const { body } = message;
+  const { body, data } = message;
   if (body === undefined) {
-    const { data } = message;
     if (data !== undefined) return jsonOf(data);
     const text =
       "a message needs data (JSON) or a body (string or Uint8Array), such as { data: { id: 7 } }";
     throw new KQueueyError("INVALID_MESSAGE", text);
   }
+  if (data !== undefined && data !== null) throw bodyAndDataError();
   if (typeof body === "string" || isBytes(body)) return body;
   const expected = "a string or a Uint8Array; use data to send JSON";
   throw invalidValue("a message's body", body, expected, "INVALID_MESSAGE");
+}
+
+/** Creates the error for a message that has both, of which only one could be stored. */
+export function bodyAndDataError(): KQueueyError {
+  const text = "a message has either data or a body: to store both, send { data: { body, data } }";
+  return new KQueueyError("INVALID_MESSAGE", text);
 }
 
 /**
@@ -242,17 +240,11 @@ function addAttributeSize(sum: number, { name, type, value }: HotAttributeInput)
 function sizeOf(value: Uint8Array | string): number {
   if (typeof value !== "string") return value.length;
   const bytes = Buffer.byteLength(value);
-  if (bytes !== value.length) warnIfAltered(value);
-  return bytes;
-}
-
-/** UTF-8 cannot represent half of a surrogate pair. Such strings have always been accepted, so this only warns. */
-function warnIfAltered(text: string): void {
-  if (!UNPAIRED_SURROGATE.test(text)) return;
-  warnOnce(
-    "a message has a string with an unpaired surrogate",
-    () => "it is sent as U+FFFD; use a Uint8Array for binary data",
-  );
+  if (bytes === value.length || isWellFormed(value)) return bytes;
+  const text =
+    "a message's body or attribute has an unpaired surrogate, which UTF-8 cannot represent: use a Uint8Array for " +
+    "binary data, or toWellFormed() for truncated text";
+  throw new KQueueyError("INVALID_MESSAGE", text);
 }
 
 function checkSize(bytes: number): number {
@@ -266,13 +258,22 @@ function checkSize(bytes: number): number {
 function attributesOf(record: Readonly<Record<string, AttributeValue>>): HotAttributeInput[] {
   if (!isRecord(record))
     throw invalidValue("attributes", record, 'an object, such as { kind: "new" }');
+  rejectOpaqueObject("attributes", record, "INVALID_MESSAGE");
   return Object.keys(record).map((name) => {
     const value = record[name];
     if (typeof value === "string") return { name, type: "String", value };
     if (isBytes(value)) return { name, type: "Binary", value };
-    const { type, value: raw } = isRecord(value) ? value : { type: undefined, value: undefined };
-    if (typeof type === "string" && (typeof raw === "string" || isBytes(raw)))
-      return { name, type, value: raw };
+    if (
+      isRecord(value) &&
+      typeof value.type === "string" &&
+      (typeof value.value === "string" || isBytes(value.value))
+    ) {
+      rejectUnknownOptions(`attributes.${name}`, value, TYPED_ATTRIBUTE, "INVALID_MESSAGE");
+      if (typeof value.value === "string" || isBinaryType(value.type) || isUtf8(value.value))
+        return { name, type: value.type, value: value.value };
+      const text = `attributes.${name} has a text type, but its bytes are not UTF-8: use the type Binary`;
+      throw new KQueueyError("INVALID_MESSAGE", text);
+    }
     const expected = 'a string, a Uint8Array or an object such as { type: "Number", value: "7" }';
     throw invalidValue(`attributes.${name}`, value, expected, "INVALID_MESSAGE");
   });

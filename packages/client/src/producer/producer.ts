@@ -28,15 +28,6 @@ const SEND_BATCH: RulesOf<SendBatchOptions> = {
   failures: oneOf("throw", "return"),
   batchKey: isBatchKeyOption,
 };
-const DELAY_EXAMPLE = "such as { data: …, delayMs: 5000 }";
-const MESSAGE_OPTIONS = [
-  "delayMs",
-  "groupId",
-  "key",
-  "deduplicationId",
-  "attributes",
-  "traceHeader",
-];
 
 /** The collaborators of `Producer`. */
 export interface ProducerDeps extends SenderDeps {
@@ -68,10 +59,10 @@ export class Producer {
   send(message: NewMessage, options: CallOptions | undefined): Promise<Sent> {
     if (options === undefined) return this.#send(message, {});
     try {
+      rejectMessageOptions(options);
       if (isRecord(options)) {
-        rejectMisplacedOptions(options, MESSAGE_OPTIONS, `it in the message, ${DELAY_EXAMPLE}`);
-        rejectMessageOptions(options);
-        rejectMisplacedOptions(options, ["delay"], `delayMs in the message, ${DELAY_EXAMPLE}`);
+        const advice = "delayMs in the message, such as { data: …, delayMs: 5000 }";
+        rejectMisplacedOptions(options, ["delay"], advice);
       }
       return this.#send(message, checkOptions(this.#verb, options, CALL_RULES));
     } catch (error) {

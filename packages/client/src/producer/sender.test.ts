@@ -56,16 +56,6 @@ describe("send", () => {
     ]);
   });
 
-  test("a string with an unpaired surrogate causes a warning, because UTF-8 cannot represent it", async () => {
-    const { queue } = await start();
-    const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
-    onTestFinished(() => warn.mockRestore());
-    await queue.send("😀");
-    expect(warn).not.toHaveBeenCalled();
-    await queue.send("😀".slice(0, 1));
-    expect(warn).toHaveBeenCalledWith(expect.stringContaining("U+FFFD"), expect.any(String));
-  });
-
   test("sends in one event-loop iteration share a batch, and each gets its own id", async () => {
     const { queue, sends } = await start();
     const all = await Promise.all(Array.from({ length: 50 }, (_, i) => queue.send(`${i}`)));

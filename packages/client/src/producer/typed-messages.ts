@@ -5,8 +5,8 @@ import type { NewMessage } from "../api/new-message.ts";
 import { isBytes } from "../async/is-bytes.ts";
 import { describeValue } from "../validation/arguments.ts";
 import { type DataSchema, InvalidMessage } from "../validation/data-schema.ts";
-import { warnNotStored } from "../validation/unknown-options.ts";
-import { checkMessageOptions } from "./outgoing-message.ts";
+import { forwardedMessage, isReceived } from "./forwarded-message.ts";
+import { bodyAndDataError, checkMessageOptions, optionsOf } from "./outgoing-message.ts";
 
 /** Converts one message. Throws INVALID_MESSAGE, or rejects with it if the schema is asynchronous. */
 export function serialiseMessage(
@@ -19,14 +19,15 @@ export function serialiseMessage(
     const text = `${name} has a schema: send { data: … }, not ${describeValue(message)}`;
     throw new KQueueyError("INVALID_MESSAGE", text, { details: schema.owner });
   }
-  const { data, ...options } = message;
+  const isForwarded = isReceived(message);
+  const options = optionsOf(isForwarded ? forwardedMessage(message) : message);
   checkMessageOptions(options);
-  if (message.body !== undefined && !("receiptHandle" in message))
-    warnNotStored("a message", { body: message.body }, {});
-  const json = schema.write(data);
+  if (!isForwarded && message.body !== undefined) throw bodyAndDataError();
+  const rest = { ...options, data: undefined };
+  const json = schema.write(message.data);
   return typeof json === "string"
-    ? { ...options, body: json }
-    : json.then((body) => ({ ...options, body }));
+    ? { ...rest, body: json }
+    : json.then((body) => ({ ...rest, body }));
 }
 
 /** Converts the messages of a batch. A placeholder keeps the position of each invalid message. */

@@ -1,5 +1,5 @@
 /** Tests jobs that are unique until they end, and results that are selected by their slot. */
-import { describe, expect, onTestFinished, test, vi } from "vitest";
+import { describe, expect, test } from "vitest";
 import { POSITIVE, startJobCluster, textsIn } from "../../test/job-cluster.ts";
 
 const SLOT = { slot: "s" };
@@ -132,19 +132,6 @@ test("topics and FIFO queues refuse a unique job", async () => {
   await client.topic("t").subscribe("q");
   await expect(client.topic("t").publish(JOB)).rejects.toThrow(/slot/i);
   await expect(client.queue("q.fifo").send({ groupId: "g", ...JOB })).rejects.toThrow("slot");
-});
-
-test("a program's own property named replace is ignored with a warning", async () => {
-  const { client, queue } = await startJobCluster();
-  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
-  onTestFinished(() => warn.mockRestore());
-  const row = { body: "row", replace: 0, ...SLOT };
-  const options = { timeoutMs: 5_000, replace: true };
-  await queue.send(JOB);
-  expect(await queue.send(row, options)).toMatchObject({ replaced: true });
-  await queue.send({ body: "no slot", replace: false });
-  expect(await textsIn(client, "q")).toEqual(["row", "no slot"]);
-  expect(warn.mock.calls.join()).toContain("the property replace of a message is ignored");
 });
 
 describe.each([1, 3])("with %i partitions", (partitions) => {

@@ -1,5 +1,7 @@
-/** Tests the natural mistakes with `send`: what it does not store is named, and fractional durations are accepted. */
-import { expect, onTestFinished, test, vi } from "vitest";
+/** Tests the natural mistakes with `send`: it stores what it was given or throws, and it accepts fractional durations. */
+import { runInNewContext } from "node:vm";
+import { expect, onTestFinished, test } from "vitest";
+import { POSITIVE, textsIn } from "../../test/job-cluster.ts";
 import { js } from "../../test/untyped.ts";
 import { startTestCluster } from "../testing/index.ts";
 
@@ -8,74 +10,160 @@ async function setUp() {
   const client = kq.client();
   await client.createQueue("mails");
   await client.topic("news").subscribe("mails");
-  const warnings: unknown[] = [];
-  const emitted = vi.spyOn(process, "emitWarning").mockImplementation((text) => {
-    warnings.push(text);
-  });
-  onTestFinished(async () => {
-    emitted.mockRestore();
-    await kq.stop();
-  });
-  return { client, mails: client.queue("mails"), warnings };
+  onTestFinished(() => kq.stop());
+  return { client, mails: client.queue("mails") };
 }
 
-test("a send names every property that it does not store, and shows how to store it", async () => {
-  const { client, mails, warnings } = await setUp();
+test("a send refuses every property that it would not store, and shows how to store it", async () => {
+  const { client, mails } = await setUp();
   const mail = { recipient: "ada", subject: "Hello", body: "text" };
-  await client.queue<typeof mail>("mails").send(mail);
-  await mails.send("welcome", js({ userId: 7 }));
-  await mails.send("resize", js(7));
-  await mails.sendBatch([js({ jobName: "welcome", data: 7 })]);
-  await client.topic("news").publish("signup", js({ plan: "free" }));
-  const advice = "to store a value, put it into the message's data, as in";
-  expect(warnings).toEqual([
-    `the properties recipient, subject of a message were not stored: ${advice} { data: { recipient } }`,
-    `the property userId of the second argument of send was not stored: ${advice} { data: { userId } }`,
-    `the number in the second argument of send was not stored: ${advice} { data: 7 }`,
-    `the property jobName of a message was not stored: ${advice} { data: { jobName } }`,
-    `the property plan of the second argument of publish was not stored: ${advice} { data: { plan } }`,
-  ]);
-  const texts = (await mails.receive({ maxMessages: 10 })).map(({ text }) => text);
-  expect(texts).toEqual(["text", "welcome", "resize", "7", "signup"]);
+  const advice = "would not be stored: to store a value, put it into the message's data, as in";
+  const typed = client.queue("mails", { schema: POSITIVE });
+  const cases: [() => Promise<unknown>, string][] = [
+    [
+      () => mails.send(mail),
+      `the properties recipient, subject of a message ${advice} { data: { recipient } }`,
+    ],
+    [() => mails.send(js({ body: "x", delay: 5 })), "did you mean delayMs?"],
+    [() => mails.send(js({ body: "x", receiptHandle: "r" })), "the property receiptHandle"],
+    [
+      () => mails.send("welcome", js({ userId: 7 })),
+      `of the second argument of send ${advice} { data: { userId } }`,
+    ],
+    [() => mails.send("resize", js(7)), `the number in the second argument of send ${advice}`],
+    [() => mails.send("resize", js(new Map([[1, 2]]))), "its type is Map"],
+    [() => mails.call(js({ data: 1, jobId: "a" })), "the property jobId"],
+    [() => client.topic("news").publish("signup", js({ plan: "free" })), "the property plan"],
+    [() => mails.send({ body: "x", data: 1 }), "either data or a body"],
+    [() => typed.send(js({ body: "x", data: 1 })), "either data or a body"],
+    [() => typed.send(js({ data: 1, type: "new" })), "the property type"],
+    [() => mails.send({ body: "x", key: "k".repeat(129) }), "key is"],
+    [() => mails.send(js({ body: "x", priority: 1 })), "priority is 1"],
+    [() => mails.send(js({ body: "x", slot: 7 })), "slot is 7"],
+    [() => mails.send({ body: "x", ttlMs: 0 }), "ttlMs is 0"],
+    [() => mails.send({ body: "x", replace: false }), "replace applies only"],
+    [() => mails.send(js({ body: "x", slot: "s", replace: 0 })), "replace is 0"],
+    [() => mails.send({ body: "x", maxDelayMs: 5 }), "maxDelayMs applies only"],
+    [() => mails.send(js({ body: "x", attributes: new Map([["a", "b"]]) })), "its type is Map"],
+    [() => mails.send("😀".slice(0, 1)), "unpaired surrogate"],
+    [() => mails.send({ body: "x", attributes: { a: "😀".slice(1) } }), "unpaired surrogate"],
+    [() => mails.putSchedule("s", js({ everyMs: 1_000, message: mail })), "recipient"],
+    [
+      () => mails.putSchedule("s", js({ everyMs: 1_000, message: "x", isPaused: true })),
+      "pauseSchedule",
+    ],
+    [
+      () => mails.complete("r", js({ send: [{ queue: "mails", message: "x", to: "ada" }] })),
+      "no option to",
+    ],
+    [() => mails.cancel(js({ slot: "s", running: true })), "no option running"],
+    [() => mails.release(["r"], js({ error: {} })), "error is an object"],
+  ];
+  for (const [call, text] of cases) await expect(call()).rejects.toThrow(text);
+  expect(await textsIn(client, "mails")).toEqual([]);
+  expect((await mails.listSchedules()).schedules).toEqual([]);
 });
 
-test("a send warns about data whose JSON has none of its content", async () => {
-  const { mails, warnings } = await setUp();
-  for (const data of [{}, new Set(), Promise.resolve(7), new Map([["id", 7]])])
-    await mails.send({ data });
-  expect(warnings).toEqual([
-    expect.stringMatching(/^the content of a promise in data was not stored.*await/),
-    expect.stringMatching(/^the content of a Map or Set in data was not stored/),
-  ]);
+test("an unknown property in a batch fails only its own entry", async () => {
+  const { client, mails } = await setUp();
+  const batch = js(["a", { jobName: "welcome", data: 7 }, { data: [Number.NaN] }, "b"]);
+  const { failures } = await mails.sendBatch(batch, { failures: "return" });
+  expect(failures).toMatchObject([{ index: 1 }, { index: 2 }]);
+  expect(await textsIn(client, "mails")).toEqual(["a", "b"]);
 });
 
-test("the index or key that forEach passes to a handler's send causes no warning", async () => {
-  const { mails, warnings } = await setUp();
+test("the options of a message may be undefined, null or numbers as text", async () => {
+  const { client, mails } = await setUp();
+  await mails.send(js({ body: "a", data: null, attributes: null, unused: undefined }));
+  await mails.send(
+    js({ data: null, key: null, at: null, slot: null, delayMs: "0", ttlMs: "9000" }),
+  );
+  expect(await textsIn(client, "mails")).toEqual(["a", "null"]);
+});
+
+class Price {
+  readonly #cents = 7;
+
+  get cents(): number {
+    return this.#cents;
+  }
+}
+
+test("a send refuses data that JSON would lose, and names the property", async () => {
+  const { client, mails } = await setUp();
+  const lossy = [
+    [new Set([1]), "an object of type Set"],
+    [runInNewContext("new Map()"), "an object of type Map"],
+    [new URLSearchParams("a=1"), "an object of type URLSearchParams"],
+    [Promise.resolve(7), "a promise"],
+    [Object.assign(new Error("no file"), { code: "ENOENT" }), "an Error"],
+    [Number.NEGATIVE_INFINITY, "-Infinity"],
+    [{ toJSON: () => Number.NaN }, "NaN"],
+    [new Date("soon"), "an invalid date"],
+    [new Price(), "an instance whose values are all behind getters"],
+    [() => 7, "a function"],
+  ];
+  for (const [value, text] of lossy) {
+    const sent = mails.send({ data: { order: { items: [1, value] } } });
+    await expect(sent).rejects.toThrow(`order.items[1] is ${text}, which would be lost`);
+  }
+  await expect(mails.send({ data: new Set() })).rejects.toMatchObject({ code: "INVALID_MESSAGE" });
+  expect(await textsIn(client, "mails")).toEqual([]);
+});
+
+test("data may have dates, undefined properties, class instances and toJSON", async () => {
+  const { client, mails } = await setUp();
+  class Order extends Price {
+    id = 7;
+  }
+  const data = [
+    new Date(0),
+    { absent: undefined, none: null, empty: {} },
+    new Order(),
+    new (class {})(),
+    Object.assign(new Set([1]), { toJSON: () => [1] }),
+    Buffer.from("a"),
+    Object.create(null),
+    runInNewContext("({})"),
+    Object(7),
+  ];
+  await mails.send({ data });
+  expect(await textsIn(client, "mails")).toEqual([JSON.stringify(data)]);
+});
+
+test("a forwarded message keeps its attributes with their types, its group and its key", async () => {
+  const { client } = await setUp();
+  await Promise.all(["a.fifo", "b.fifo", "c.fifo"].map((name) => client.createQueue(name)));
+  const attributes = { kind: "new", count: { type: "Number", value: "7" } };
+  await client.queue("a.fifo").send({ data: 7, attributes, groupId: "g", key: "k" });
+  const received = await client.queue("a.fifo").receive();
+  for (const target of [client.queue("b.fifo"), client.queue("c.fifo", { schema: POSITIVE })]) {
+    await target.sendBatch(js(received));
+    expect(await target.receive()).toMatchObject([
+      {
+        data: 7,
+        attributes: { kind: "new", count: "7" },
+        typedAttributes: expect.arrayContaining([expect.objectContaining({ type: "Number" })]),
+        groupId: "g",
+        deduplicationId: "k",
+      },
+    ]);
+  }
+});
+
+test("the index or key that map or forEach passes to a call that sends is accepted", async () => {
+  const { client, mails } = await setUp();
   await mails.send("first");
   const worker = mails.work(({ text }, { send }) => {
     if (text !== "first") return;
     for (const items of [["a"], new Set(["b"]), new Map([["key", "c"]])])
       items.forEach(js(send.bind(undefined, "mails")));
   });
-  await expect.poll(() => worker.stats().completed).toBe(4);
-  await worker.stop();
-  expect(warnings).toEqual([]);
-});
-
-test("the index that map passes to publish causes no warning", async () => {
-  const { client, warnings } = await setUp();
   const news = client.topic("news");
   await Promise.all(["a", "b"].map(js(news.publish.bind(news))));
-  expect(warnings).toEqual([]);
-});
-
-test("the key that a Map's forEach passes to call causes no warning", async () => {
-  const { mails, warnings } = await setUp();
-  const worker = mails.work(() => "done");
   new Map([[7, "a"]]).forEach(js(mails.call.bind(mails)));
-  await expect.poll(() => worker.stats().completed).toBe(1);
+  await expect.poll(() => worker.stats().completed).toBe(7);
   await worker.stop();
-  expect(warnings).toEqual([]);
 });
 
 test("fractional durations are rounded up", async () => {

@@ -11,6 +11,7 @@ import type {
 import type { CallOptions, Sent } from "../api/types.ts";
 import { isBytes } from "../async/is-bytes.ts";
 import { isPromiseLike } from "../async/promise-like.ts";
+import { forwardedMessage, isReceived } from "../producer/forwarded-message.ts";
 import { knownOutcome } from "../rpc/known-outcome.ts";
 import type { ResultWait } from "../rpc/result-poll-scheduler.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
@@ -23,6 +24,7 @@ import {
   numberInRange,
   type RulesOf,
 } from "../validation/arguments.ts";
+import { rejectUnknownOptions } from "../validation/unknown-options.ts";
 import { isPending, ResultBatcher, type ResultResponse } from "./result-batcher.ts";
 
 const RESULT: RulesOf<ResultOptions> = {
@@ -74,6 +76,7 @@ export class Results {
       return result;
     };
     if (!isSlotTarget(target)) return awaitEnd(await poll(checkMessageId(target)));
+    rejectUnknownOptions("the target", target, { slot: isId });
     checkValues({ slot: target.slot }, { slot: isId });
     // The wait follows an id, and passes on to the slot's next message only if that id may have been replaced.
     for (let previousId = ""; ; ) {
@@ -172,12 +175,9 @@ function keepingResult(message: NewMessage): NewMessage {
     return { body: message, keepResultMs: CALL_KEEP_MS };
   }
   if (!isRecord(message) || isPromiseLike(message)) return message;
-  const keepResultMs = Number(message.keepResultMs ?? CALL_KEEP_MS);
-  if (!("receiptHandle" in message) || message.body === undefined)
-    return { ...message, keepResultMs };
-  // The properties of a received message are getters, which spreading would skip.
-  const { body, attributes, traceHeader, groupId, deduplicationId } = message;
-  return { body, attributes, traceHeader, groupId, deduplicationId, keepResultMs };
+  const keepResultMs = message.keepResultMs ?? CALL_KEEP_MS;
+  if (!isReceived(message)) return { ...message, keepResultMs };
+  return { ...forwardedMessage(message), keepResultMs };
 }
 
 function resultOf<Result>(messageId: string, response: ResultResponse): JobResult<Result> {
@@ -211,13 +211,16 @@ function withMessageId(error: KQueueyError, messageId: string): KQueueyError {
 
 function keepMsOf(message: NewMessage): number {
   if (typeof message === "string" || isBytes(message)) return CALL_KEEP_MS;
-  return message.keepResultMs ?? CALL_KEEP_MS;
+  return Number(message.keepResultMs ?? CALL_KEEP_MS);
 }
 
 /** Whether a message can be a duplicate only because of its slot. */
 function hasSlotWithoutKey(message: NewMessage): boolean {
   if (typeof message === "string" || isBytes(message)) return false;
-  return message.slot !== undefined && (message.key ?? message.deduplicationId) === undefined;
+  return (
+    message.slot !== undefined &&
+    (message.key ?? message.deduplicationId ?? undefined) === undefined
+  );
 }
 
 function resultExpired(messageId: string): KQueueyError {

@@ -34,7 +34,6 @@ import {
   oneOf,
   type RulesOf,
 } from "../validation/arguments.ts";
-import { warnOnce } from "../validation/unknown-options.ts";
 import { scheduledMessageOf } from "./scheduled-message.ts";
 
 /** It includes the properties of a stored schedule, so that a changed copy of one is a valid definition. */
@@ -78,14 +77,27 @@ export class Schedules {
       ...this.#calls.head(),
     };
     const requirement = request.definition.message?.job?.uniqueSlot ? UNIQUE_SLOTS : undefined;
+    if ("isPaused" in definition && definition.isPaused !== undefined)
+      await this.#checkIsPaused(name, Boolean(definition.isPaused), options);
     const response = await this.#calls.execute("putSchedule", request, options, requirement);
-    if ("isPaused" in definition && response.schedule?.isPaused === !definition.isPaused) {
-      warnOnce("putSchedule does not change isPaused", () => "use pauseSchedule or resumeSchedule");
-    }
     return {
       outcome: knownOutcome(response.outcome, ["created", "updated", "unchanged"]),
       schedule: response.schedule && scheduleOf(response.schedule),
     };
+  }
+
+  /** A copy of a stored schedule has `isPaused`, which a definition cannot change. */
+  async #checkIsPaused(
+    name: string,
+    isPaused: boolean,
+    options: PutScheduleOptions,
+  ): Promise<void> {
+    const [stored] = (await this.#page({ name }, options)).schedules;
+    const isKept = stored !== undefined && options.onlyIfMissing === true;
+    if (isKept || isPaused === (stored?.isPaused ?? false)) return;
+    const text =
+      "putSchedule cannot change isPaused: omit it, and use pauseSchedule or resumeSchedule";
+    throw new KQueueyError("INVALID_ARGUMENT", text);
   }
 
   async get(name: string, given: CallOptions): Promise<Schedule | undefined> {

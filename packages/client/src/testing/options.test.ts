@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { createTestCluster, startTestCluster } from "./index.ts";
 
 function fileWith(text: string): string {
@@ -45,18 +45,11 @@ test.each([
   );
 });
 
-test("each unknown option of a test cluster causes a warning", async () => {
-  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => undefined);
-  onTestFinished(() => warn.mockRestore());
-  const options = { declared: "q.yaml", faults: { seed: 1, deadLeader: 0 } };
-  await (await startTestCluster(options)).stop();
+test("an unknown option of a test cluster is an error", async () => {
+  const options = { declared: "q.yaml", nodes: 1 } as const;
+  await expect(startTestCluster(options)).rejects.toThrow("did you mean declare?");
+  const faults = { seed: 1, deadLeader: 0 };
+  await expect(startTestCluster({ faults })).rejects.toThrow("did you mean deadLeaders?");
   const scripted = { time: "manual", node: 3 } as const;
-  createTestCluster(scripted);
-  expect(warn.mock.calls.map(([text]) => text)).toEqual(
-    expect.arrayContaining([
-      "startTestCluster has no option declared: did you mean declare?",
-      "faults has no option deadLeader: did you mean deadLeaders?",
-      "createTestCluster has no option node: did you mean nodes?",
-    ]),
-  );
+  expect(() => createTestCluster(scripted)).toThrow("no option node: did you mean nodes?");
 });

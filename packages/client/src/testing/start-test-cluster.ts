@@ -14,7 +14,7 @@ import { createClient } from "../client.ts";
 import { streamUrl } from "../connections/endpoint.ts";
 import { checkedLater, invalidValue, type RulesOf } from "../validation/arguments.ts";
 import { checkNodeGlobals } from "../validation/node-globals.ts";
-import { warnUnknownOptions } from "../validation/unknown-options.ts";
+import { rejectUnknownOptions } from "../validation/unknown-options.ts";
 import { ClusterTime } from "./cluster-time.ts";
 import { durationMs } from "./duration.ts";
 import { deterministicRandom, failedSocket, warnOfServerFault } from "./memory-transport.ts";
@@ -92,7 +92,7 @@ export async function startTestCluster(
       options,
       "an object, such as { declare: PATH }",
     );
-  warnUnknownOptions("startTestCluster", options, OPTIONS);
+  rejectUnknownOptions("startTestCluster", options, OPTIONS);
   const file = options.declare === undefined ? undefined : pathOf(options.declare);
   const cluster = new RunningCluster(options);
   if (file !== undefined) await cluster.declare(file);
@@ -278,7 +278,7 @@ class RunningCluster implements InProcessCluster {
 const NO_FAULTS = { lostAnswers: 0, lateFrames: 0, deadLeaders: 0 };
 
 function checkFaults(faults: TestFaults): typeof NO_FAULTS {
-  warnUnknownOptions("faults", { ...faults, lostAnswers: undefined }, FAULTS);
+  rejectUnknownOptions("faults", { ...faults, lostAnswers: undefined }, FAULTS);
   // JavaScript callers may omit the seed.
   const { seed }: Partial<TestFaults> = faults;
   const rates = { lostAnswers: 20, lateFrames: 10, deadLeaders: 50, ...faults, seed };

@@ -10,7 +10,7 @@ import type { Transport } from "../api/transport.ts";
 import { streamUrl } from "../connections/endpoint.ts";
 import { webSocketTransport } from "../connections/websocket-transport.ts";
 import { checkedLater, type RulesOf } from "../validation/arguments.ts";
-import { warnUnknownOptions } from "../validation/unknown-options.ts";
+import { rejectUnknownOptions } from "../validation/unknown-options.ts";
 import { ManualTime } from "./manual-time.ts";
 import { deterministicRandom, failedSocket } from "./memory-transport.ts";
 import { ScriptedNode } from "./scripted-node.ts";
@@ -61,7 +61,7 @@ export interface TestCluster {
  * ```
  */
 export function createTestCluster(options: TestClusterOptions = {}): TestCluster {
-  warnUnknownOptions("createTestCluster", options, OPTIONS);
+  rejectUnknownOptions("createTestCluster", options, OPTIONS);
   return new ScriptedCluster(options);
 }
 

@@ -36,10 +36,10 @@ import {
   invalidValue,
   isString,
   oneOf,
-  type Rules,
   type RulesOf,
 } from "../validation/arguments.ts";
-import { jsonOf } from "../validation/data-schema.ts";
+import { jsonOf } from "../validation/lossless-json.ts";
+import { rejectOpaqueObject } from "../validation/unknown-options.ts";
 import { subscriptionOf, topicDescriptionOf, topicSummaryOf } from "./descriptions.ts";
 
 const ATTRIBUTES: RulesOf<TopicAttributes> = {
@@ -85,7 +85,7 @@ export class TopicAdmin {
   }
 
   async create(topic: string, given: CreateTopicOptions): Promise<{ created: boolean }> {
-    const options = checkSettings("createTopic", given, TOPIC);
+    const options = checkOptions("createTopic", given, TOPIC);
     const { attributes, tags } = changesOf(options);
     const request = { attributes, tags, ...this.#head(topic) };
     const { created } = await this.#call("createTopic", request, options);
@@ -110,7 +110,7 @@ export class TopicAdmin {
   }
 
   async update(topic: string, given: UpdateTopicOptions): Promise<void> {
-    const options = checkSettings("updateTopic", given, TOPIC);
+    const options = checkOptions("updateTopic", given, TOPIC);
     await this.#call("updateTopic", { ...changesOf(options), ...this.#head(topic) }, options);
   }
 
@@ -124,7 +124,7 @@ export class TopicAdmin {
     queue: unknown,
     given: SubscribeOptions,
   ): ReturnType<TopicHandle["subscribe"]> {
-    const options = checkSettings("subscribe", given, SUBSCRIBE);
+    const options = checkOptions("subscribe", given, SUBSCRIBE);
     const { filter = "", filterScope = "body", deadLetterQueue, envelope = false } = options;
     const request = {
       queue: queueNameOf(queue),
@@ -190,20 +190,8 @@ export class TopicAdmin {
   }
 }
 
-/** Like `checkOptions`, but throws for an unknown option. A misspelt `filter` would otherwise match every message. */
-function checkSettings<Options extends object>(
-  owner: string,
-  given: Options,
-  rules: Rules,
-): Partial<Options> {
-  const known = Object.keys(rules);
-  const unknown = Object.keys(isRecord(given) ? given : {}).find((name) => !known.includes(name));
-  if (unknown === undefined) return checkOptions(owner, given, rules);
-  const text = `${owner} has no option ${unknown}; its options are ${known.join(", ")}`;
-  throw new KQueueyError("INVALID_ARGUMENT", text);
-}
-
 function changesOf({ attributes = {}, tags = {} }: UpdateTopicOptions) {
+  rejectOpaqueObject("tags", tags, "INVALID_ARGUMENT");
   const kept: [string, string][] = [];
   const removeTags: string[] = [];
   for (const [name, value] of Object.entries(tags)) {
@@ -212,7 +200,7 @@ function changesOf({ attributes = {}, tags = {} }: UpdateTopicOptions) {
     else throw invalidValue(`tags.${name}`, value, "a string");
   }
   return {
-    attributes: checkSettings("attributes", attributes, ATTRIBUTES),
+    attributes: checkOptions("attributes", attributes, ATTRIBUTES),
     tags: Object.fromEntries(kept),
     removeTags,
   };

@@ -15,6 +15,7 @@ import { isPromiseLike } from "../async/promise-like.ts";
 import { failureText } from "../failures/failure-text.ts";
 import { Postpone } from "../failures/postpone.ts";
 import { InvalidMessage } from "../validation/data-schema.ts";
+import { builtInTypeOf } from "../validation/unknown-options.ts";
 
 /** The span of a handler. The worker ends it, because storing the handler's outputs can still fail the attempt. */
 export interface HandlerSpan {
@@ -267,7 +268,7 @@ function withHeaders(message: NewMessage, headers: TraceHeaders): NewMessage {
     return message;
   }
   const { attributes = {} } = message;
-  if (!isRecord(attributes)) return message;
+  if (!isRecord(attributes) || builtInTypeOf(attributes) !== undefined) return message;
   const all = merge(headers, attributes);
   return Object.keys(all).length > ATTRIBUTES_MAX ? message : merge(message, { attributes: all });
 }

@@ -1,12 +1,13 @@
 /** Tests argument validation: every error names the argument, shows its value and says what is expected. */
 
 import { KQueueyError } from "@kqueuey/contract";
-import { beforeAll, describe, expect, test, vi } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import { js } from "../../test/untyped.ts";
 import type { ClusterClient } from "../api/client-types.ts";
 import type { QueueHandle } from "../api/queue-handle-types.ts";
 import type { Message } from "../api/types.ts";
 import { createClient } from "../client.ts";
+import { createAdminClient, RetryLater } from "../index.ts";
 import { createTestCluster } from "../testing/index.ts";
 
 let client: ClusterClient;
@@ -122,7 +123,7 @@ const CASES: readonly (readonly [call: string, make: () => unknown, expected: st
   [
     "ensureQueue, unknown attribute",
     () => client.ensureQueue("n", js({ attributes: { visibilityTimeout: 30 } })),
-    "unknown queue attribute visibilityTimeout; valid attributes are visibilityTimeoutMs, delayMs",
+    "attributes has no option visibilityTimeout: did you mean visibilityTimeoutMs?",
   ],
   [
     "ensureQueue, deadLetter as a string",
@@ -155,13 +156,9 @@ const CASES: readonly (readonly [call: string, make: () => unknown, expected: st
   ["clusterStatus", () => client.clusterStatus({ timeoutMs: 0 }), "timeoutMs is 0; it must be a"],
 ];
 
-test("valid options cause no warning", async () => {
-  const emitted = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+test("every option of listQueueStats is accepted", async () => {
   const all = { search: "", queues: ["q"], sort: "name", descending: true, offset: 0, limit: 1 };
-  await client.listQueueStats(js(all));
-  const warnings = emitted.mock.calls;
-  emitted.mockRestore();
-  expect(warnings).toEqual([]);
+  await expect(client.listQueueStats(js(all))).resolves.toBeDefined();
 });
 
 describe("argument validation", () => {
@@ -178,27 +175,20 @@ describe("argument validation", () => {
   );
 });
 
-test("each unknown option causes one warning, with a suggestion if a known option is similar", async () => {
-  const warnings: unknown[] = [];
-  const emitted = vi.spyOn(process, "emitWarning").mockImplementation((text) => {
-    warnings.push(text);
-  });
-  for (let i = 0; i < 2; i++) {
-    await queue.send(js({ body: "x", delay: 5, weight: 1, absent: undefined }));
-    await queue.receive(js({ max: 1 }));
-    await queue
-      .work(
-        js(() => undefined),
-        js({ concurency: 1, retry: { initial: 1, attempts: 3 } }),
-      )
-      .stop();
-  }
-  emitted.mockRestore();
-  expect(warnings).toEqual([
-    "the properties delay, weight of a message were not stored: to store a value, put it into the message's data, as in { data: { delay } }; did you mean delayMs?",
-    "receive has no option max: did you mean maxMessages?",
-    "work has no option concurency: did you mean concurrency?",
-    "retry has no option initial: did you mean initialMs?",
-    "retry has no option attempts: set the queue attribute attempts instead",
-  ]);
+test.each<[string, () => unknown]>([
+  ["receive has no option max: did you mean maxMessages?", () => queue.receive(js({ max: 1 }))],
+  ["for receive, but its type is AbortSignal", () => queue.receive(js(AbortSignal.abort()))],
+  ["did you mean concurrency?", () => queue.work(() => 1, js({ concurency: 1 }))],
+  ["set the queue attribute attempts", () => queue.work(() => 1, js({ retry: { attempts: 3 } }))],
+  ["RetryLater has no option delay", () => new RetryLater("busy", js({ delay: 1 }))],
+  [
+    "did you mean dryRun?",
+    () =>
+      createAdminClient({ endpoints: ["http://127.0.0.1:1"] }).removeMember(
+        2,
+        js({ dryrun: true }),
+      ),
+  ],
+])("an unknown option is an error with the hint %s", async (hint, call) => {
+  await expect(Promise.resolve().then(call)).rejects.toThrow(hint);
 });

@@ -17,7 +17,7 @@ import {
 import type { CallOptions, ExtendOptions, ReleaseOptions } from "../api/types.ts";
 import { isBytes } from "../async/is-bytes.ts";
 import { isPromiseLike } from "../async/promise-like.ts";
-import { warnNotStored, warnOnce, warnUnknownOptions } from "./unknown-options.ts";
+import { rejectUnknownOptions, rejectUnstoredProperties } from "./unknown-options.ts";
 
 /** Returns undefined if `value` is valid, and otherwise a description of what is expected. */
 export type Rule = (value: unknown) => string | undefined;
@@ -37,6 +37,7 @@ const MAPPED_CALLS = new Set(["queue", "createQueue", "sendBatch", "startMoveTas
 const SENDING_CALLS = new Set(["send", "publish", "call"]);
 const SHOWN_LENGTH_MAX = 60;
 const TRACE_HEADER_LENGTH_MAX = 1_024;
+const UNPAIRED_SURROGATE = /\p{Surrogate}/u;
 
 /** Formats a value briefly for an error message. */
 export function describeValue(value: unknown): string {
@@ -83,35 +84,31 @@ export function checkValues(
   }
 }
 
-/**
- * Throws unless `options` is an object that satisfies the rules, and returns the options to use. Warns about options
- * that have no rule.
- */
+/** Throws unless `options` is an object whose properties all have and satisfy a rule. Returns the options to use. */
 export function checkOptions<Options extends object>(
   call: string,
   options: Options,
   rules: Rules,
 ): Partial<Options> {
   const isSending = SENDING_CALLS.has(call);
-  if (isSending && typeof options === "number")
-    warnOnce(
-      `the number in the second argument of ${call} was not stored`,
-      () => "to store a value, put it into the message's data, as in { data: 7 }",
-    );
+  if (isSending && typeof options === "number") {
+    const text = `the number in the second argument of ${call} would not be stored: to store a value, put it into the message's data, as in { data: 7 }`;
+    throw new KQueueyError("INVALID_ARGUMENT", text);
+  }
   // `names.map(client.deleteQueue.bind(client))` passes an index in place of the options.
   if (typeof options === "number" && (rules === CALL_RULES || MAPPED_CALLS.has(call))) return {};
   if (!isRecord(options)) {
     throw invalidValue(`the last argument of ${call}`, options, "an options object, or omitted");
   }
+  if (isSending) rejectUnstoredProperties(`the second argument of ${call}`, options, rules);
+  else rejectUnknownOptions(call, options, rules);
   const normalised = normalise(options, rules);
   checkValues(normalised, rules);
-  if (isSending) warnNotStored(`the second argument of ${call}`, normalised, rules);
-  else warnUnknownOptions(call, normalised, rules);
   return normalised;
 }
 
 /**
- * Converts the values that JavaScript programs commonly pass and that release 0.1.0 accepted: `null` for an omitted
+ * Converts the values that JavaScript programs commonly pass: `null` for an omitted
  * value, and a numeric string, as from an environment variable. It also rounds up a duration that must be a whole
  * number. Returns `values` itself if nothing needs converting.
  */
@@ -148,7 +145,7 @@ function isNumericString(value: unknown): value is string {
 
 /**
  * Throws if `options` has an option that belongs in another argument, such as `delayMs` in the call options of `send`.
- * Ignoring the option would hide the mistake until production.
+ * Its advice is more specific than that for an unknown option.
  */
 export function rejectMisplacedOptions(
   options: object,
@@ -160,13 +157,6 @@ export function rejectMisplacedOptions(
   );
   if (misplaced === undefined) return;
   throw new KQueueyError("INVALID_ARGUMENT", `${misplaced} has no effect here: write ${advice}`);
-}
-
-/** Returns the names of the rules for which `given` has a valid value. Any other value may be the program's own data. */
-export function validOptionsIn(given: Readonly<Record<string, unknown>>, rules: Rules): string[] {
-  return Object.keys(rules).filter(
-    (name) => given[name] !== undefined && rules[name]?.(given[name]) === undefined,
-  );
 }
 
 /**
@@ -202,11 +192,16 @@ export const isFunction: Rule = (value) => (typeof value === "function" ? undefi
 export const isId: Rule = (value) =>
   typeof value === "string" && isTextId(value) ? undefined : `a string of ${TEXT_ID_FORM}`;
 
+/** Whether UTF-8 can represent a string, which it cannot if the string has half of a surrogate pair. */
+export function isWellFormed(text: string): boolean {
+  return !UNPAIRED_SURROGATE.test(text);
+}
+
 /** Accepts a trace header. */
 export const isTraceHeader: Rule = (value) =>
-  typeof value === "string" && value.length <= TRACE_HEADER_LENGTH_MAX
+  typeof value === "string" && value.length <= TRACE_HEADER_LENGTH_MAX && isWellFormed(value)
     ? undefined
-    : `a string of at most ${TRACE_HEADER_LENGTH_MAX} characters`;
+    : `a well-formed string of at most ${TRACE_HEADER_LENGTH_MAX} characters`;
 
 const isSignal: Rule = (value) =>
   value instanceof AbortSignal || (isRecord(value) && "aborted" in value && "reason" in value)

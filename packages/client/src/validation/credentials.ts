@@ -8,7 +8,7 @@ import {
   KQueueyError,
 } from "@kqueuey/contract";
 import { isBytes } from "../async/is-bytes.ts";
-import { warnUnknownOptions } from "./unknown-options.ts";
+import { rejectUnknownOptions } from "./unknown-options.ts";
 
 /** Validates the access key. The error never shows the value, which may be a secret. */
 export function checkAccessKey(accessKey: unknown): void {
@@ -23,7 +23,7 @@ export function checkAccessKey(accessKey: unknown): void {
 export function caOf(tls: unknown): string | undefined {
   if (tls === undefined) return undefined;
   const ca = isRecord(tls) ? tls["ca"] : undefined;
-  if (isRecord(tls)) warnUnknownOptions("tls", tls, { ca });
+  if (isRecord(tls) && !isBytes(tls)) rejectUnknownOptions("tls", tls, { ca });
   const text = isBytes(ca) ? new TextDecoder().decode(ca) : ca;
   if (typeof text === "string" && text.includes("CERTIFICATE-----")) return text;
   const why =

@@ -3,11 +3,11 @@
  * validates the data after a JSON round trip, because that is what consumers will see: a Date, for example, arrives as
  * a string.
  */
-import { errorMessage, KQueueyError } from "@kqueuey/contract";
+import { KQueueyError } from "@kqueuey/contract";
 import type { SchemaIssue, SchemaResult, StandardSchema } from "../api/standard-schema.ts";
 import { isPromiseLike } from "../async/promise-like.ts";
 import { invalidValue } from "./arguments.ts";
-import { warnOnce } from "./unknown-options.ts";
+import { jsonOf } from "./lossless-json.ts";
 
 /** One way in which a message's data fails to match its schema. */
 export interface DataIssue {
@@ -44,31 +44,6 @@ export class InvalidMessage {
   constructor(error: unknown) {
     this.error = error;
   }
-}
-
-/** Serialises `data` as JSON. Throws INVALID_MESSAGE, which calls the value `name`, if that is impossible. */
-export function jsonOf(data: unknown, name = "data"): string {
-  let text: string | undefined;
-  try {
-    text = JSON.stringify(data);
-  } catch (cause) {
-    const reason = errorMessage(cause);
-    throw new KQueueyError("INVALID_MESSAGE", `${name} cannot be serialised as JSON: ${reason}`, {
-      cause,
-    });
-  }
-  if (text === "{}") warnIfContentLost(data, name);
-  if (text !== undefined) return text;
-  throw invalidValue(name, data, "a JSON-serialisable value", "INVALID_MESSAGE");
-}
-
-function warnIfContentLost(data: unknown, name: string): void {
-  const isCollection = (data instanceof Map || data instanceof Set) && data.size > 0;
-  if (!isCollection && !isPromiseLike(data)) return;
-  warnOnce(
-    `the content of a ${isCollection ? "Map or Set" : "promise"} in ${name} was not stored, because its JSON is {}`,
-    () => (isCollection ? "convert it to an object or an array" : "await it first"),
-  );
 }
 
 /** Applies a Standard Schema to the messages of one queue or topic. */

@@ -1,53 +1,56 @@
 /**
- * Warns about unknown options. TypeScript catches most of them, but in JavaScript a misspelled option would be ignored
- * silently. An unknown option causes one warning and no error, because some programs pass objects with extra
- * properties.
+ * Rejects unknown options. TypeScript catches most of them, but not in JavaScript or in an object that is passed
+ * through a variable. Ignoring one would drop a setting, or data that the caller expects to be stored.
  */
+import { type ErrorCode, KQueueyError } from "@kqueuey/contract";
 
-import { KQueueyError } from "@kqueuey/contract";
-
-/** The maximum number of such warnings per process. */
-const WARNINGS_MAX = 100;
 /** How many letters may differ from a known option for it to be suggested. */
 const WRONG_LETTERS_MAX = 2;
-
-/** The maximum number of properties that one warning names. */
+/** The maximum number of properties that one error names. */
 const NAMES_MAX = 30;
 
-const warned = new Set<string>();
-const unstoredNames = new Set<string>();
-
-/** Warns about properties of `given` that are not in `known`. `owner` names the call or object, such as "work". */
-export function warnUnknownOptions(owner: string, given: object, known: object): void {
-  for (const name of Object.keys(given)) {
-    if (name in known || Reflect.get(given, name) === undefined) continue;
-    warnOnce(
-      `${owner} has no option ${name}`,
-      () => suggestionFor(name, known) ?? `valid options are ${Object.keys(known).join(", ")}`,
-    );
-  }
+/** Throws if `given` has a property that is not in `known`. `owner` names the call or object, such as "work". */
+export function rejectUnknownOptions(
+  owner: string,
+  given: object,
+  known: object,
+  code: ErrorCode = "INVALID_ARGUMENT",
+): void {
+  rejectOpaqueObject(owner, given, code);
+  const [name] = unknownNames(given, known);
+  if (name === undefined) return;
+  const hint = suggestionFor(name, known) ?? `valid options are ${Object.keys(known).join(", ")}`;
+  throw new KQueueyError(code, `${owner} has no option ${name}: ${hint}`);
 }
 
-/**
- * Warns about properties of `given` that are not in `known`, where they may be data that the caller expects to be
- * stored. `owner` names `given`, such as "a message".
- */
-export function warnNotStored(owner: string, given: object, known: object): void {
-  const names = Object.keys(given)
-    .filter((name) => !(name in known) && Reflect.get(given, name) !== undefined)
-    .slice(0, NAMES_MAX);
-  // Rows with optional properties have many combinations of names, which would use up the warnings.
-  if (warned.size >= WARNINGS_MAX || names.every((name) => unstoredNames.has(name))) return;
-  for (const name of names) unstoredNames.add(name);
-  const subject = names.length === 1 ? "property" : "properties";
-  const verb = names.length === 1 ? "was" : "were";
-  warnOnce(`the ${subject} ${names.join(", ")} of ${owner} ${verb} not stored`, () => {
-    const example =
-      names[0] === "data" ? "{ data }, in the first argument" : `{ data: { ${names[0]} } }`;
-    const advice = `to store a value, put it into the message's data, as in ${example}`;
-    const suggestions = names.flatMap((name) => suggestionFor(name, known) ?? []);
-    return [advice, ...suggestions].join("; ");
-  });
+/** Like `rejectUnknownOptions`, for an object whose unknown properties may be data, such as "a message". */
+export function rejectUnstoredProperties(owner: string, given: object, known: object): void {
+  rejectOpaqueObject(owner, given, "INVALID_ARGUMENT");
+  const names = unknownNames(given, known).slice(0, NAMES_MAX);
+  const [first] = names;
+  if (first === undefined) return;
+  const subject = `the ${names.length === 1 ? "property" : "properties"} ${names.join(", ")}`;
+  const example = first === "data" ? "{ data }, in the first argument" : `{ data: { ${first} } }`;
+  const hints = [
+    `to store a value, put it into the message's data, as in ${example}`,
+    ...names.flatMap((name) => suggestionFor(name, known) ?? []),
+  ];
+  const text = `${subject} of ${owner} would not be stored: ${hints.join("; ")}`;
+  throw new KQueueyError("INVALID_ARGUMENT", text);
+}
+
+/** Throws for an object whose content is not in its properties, such as a `Map` or an `AbortSignal`. */
+export function rejectOpaqueObject(owner: string, given: object, code: ErrorCode): void {
+  const type = builtInTypeOf(given);
+  if (type === undefined || type === "Module") return;
+  throw new KQueueyError(code, `expected a plain object for ${owner}, but its type is ${type}`);
+}
+
+/** Returns a name such as "Map", "Error" or "Promise", or undefined for a plain object or an instance of a class. */
+export function builtInTypeOf(value: object): string | undefined {
+  if (Object.getPrototypeOf(value) === Object.prototype) return undefined;
+  const type = Object.prototype.toString.call(value).slice("[object ".length, -1);
+  return type === "Object" ? undefined : type;
 }
 
 /** Throws if there is a third argument of a handler's `send`, which has only two, unless `forEach` has passed it. */
@@ -68,17 +71,16 @@ export function withoutIndex<Options>(options: Options, list: unknown): Options 
   return typeof options === "number" && isCollection ? undefined : options;
 }
 
+function unknownNames(given: object, known: object): string[] {
+  return Object.keys(given).filter(
+    (name) => !Object.hasOwn(known, name) && Reflect.get(given, name) !== undefined,
+  );
+}
+
 function suggestionFor(name: string, known: object): string | undefined {
   if (name === "attempts") return "set the queue attribute attempts instead";
   const similar = Object.keys(known).find((other) => isSimilar(name, other));
   return similar && `did you mean ${similar}?`;
-}
-
-/** Emits a warning about an option, unless this process has already emitted one for the same problem. */
-export function warnOnce(problem: string, hint: () => string): void {
-  if (warned.has(problem) || warned.size >= WARNINGS_MAX) return;
-  warned.add(problem);
-  process.emitWarning(`${problem}: ${hint()}`, "KQueueyOptionWarning");
 }
 
 /** Matches prefixes and typos: `delay` for delayMs, `max` for maxMessages, `concurency` for concurrency. */
@@ -93,3 +95,5 @@ function isSimilar(written: string, known: string): boolean {
   const differing = Math.max(a.length, b.length) - same - end;
   return differing <= WRONG_LETTERS_MAX && differing < same + end;
 }
+
+export { rejectUnknownOptions as warnUnknownOptions };

@@ -1,0 +1,54 @@
+/**
+ * Reads a received message that is sent on. Its properties are getters, which spreading would skip, and most of them
+ * describe the delivery and are not part of a new message.
+ */
+import { type HotAttribute, isRecord } from "@kqueuey/contract";
+import type { AttributeValue, BodyMessage } from "../api/new-message.ts";
+
+/** The client's messages also have their attributes with the data types, which their public interface leaves out. */
+interface ReceivedMessage extends BodyMessage {
+  readonly typedAttributes?: readonly HotAttribute[];
+}
+
+/** Whether a message to send is a received one, possibly from another copy of this package. */
+export function isReceived(message: unknown): message is ReceivedMessage {
+  return isRecord(message) && "receiptHandle" in message && typeof message["ack"] === "function";
+}
+
+/** Returns the content of a received message, and the options that the program has assigned to it. */
+export function forwardedMessage(message: ReceivedMessage): BodyMessage {
+  const { body, traceHeader, groupId, key, deduplicationId, delayMs, at } = message;
+  const { priority, ttlMs, slot, replace, maxDelayMs, keepResultMs } = message;
+  return {
+    body,
+    attributes: attributesWithTypes(message),
+    traceHeader,
+    groupId,
+    key: key ?? deduplicationId,
+    delayMs,
+    at,
+    priority,
+    ttlMs,
+    slot,
+    replace,
+    maxDelayMs,
+    keepResultMs,
+  };
+}
+
+/** Restores data types such as `Number`, on which the filters of subscriptions depend. */
+function attributesWithTypes({
+  attributes = {},
+  typedAttributes = [],
+}: ReceivedMessage): Record<string, AttributeValue> {
+  return Object.fromEntries(
+    Object.entries(attributes).map(([name, value]) => {
+      const type = typedAttributes.find((each) => each.name === name)?.type;
+      const isPlain = type === undefined || type === "String" || type === "Binary";
+      return [
+        name,
+        isPlain || (typeof value === "object" && "type" in value) ? value : { type, value },
+      ];
+    }),
+  );
+}
