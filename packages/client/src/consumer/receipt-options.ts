@@ -3,7 +3,7 @@
 import type { ExtendOptions, ReleaseOptions } from "../api/types.ts";
 import { offers } from "../compatibility/feature-levels.ts";
 import { warnProgressUnsupported } from "../compatibility/progress-warning.ts";
-import { failureText, storedReason } from "../failures/failure-text.ts";
+import { failureText, redactedReason } from "../failures/failure-text.ts";
 import { invalidValue } from "../validation/arguments.ts";
 import type { OperationArguments } from "./receipt-operation.ts";
 
@@ -11,7 +11,7 @@ import type { OperationArguments } from "./receipt-operation.ts";
 export function releaseArguments(options: ReleaseOptions): OperationArguments {
   const { delayMs: ms = 0, holdGroupMs, useRetryPolicy: usesRetryPolicy } = options;
   const text = textOf("error", options.error);
-  return { ms, holdGroupMs, usesRetryPolicy, failure: text && storedReason(text) };
+  return { ms, holdGroupMs, usesRetryPolicy, failure: text && redactedReason(text) };
 }
 
 /** Returns the arguments of an extension. */

@@ -50,7 +50,12 @@ export function failureText(error: unknown): string {
 
 /** Returns a failure reason as the cluster stores it: redacted, on one line and truncated. */
 export function storedReason(reason: string): string {
-  return truncateFailure(redact(reason.slice(0, SCANNED_MAX)));
+  return truncateFailure(redactedReason(reason));
+}
+
+/** Redacts a failure reason, and leaves its line breaks and its truncation to the cluster. */
+export function redactedReason(reason: string): string {
+  return redact(reason.slice(0, SCANNED_MAX));
 }
 
 /**
