@@ -34,7 +34,6 @@ const LONGEST = [
   "packages/sim/src/run.property.test.ts",
   "test/system/formats/formats.test.ts",
   "test/system/versions/upgrade.test.ts",
-  "test/system/versions/lowest-level.test.ts",
   "test/system/versions/migration.test.ts",
   "test/system/sdk/terraform.test.ts",
   "test/system/guides/",

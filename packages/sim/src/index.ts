@@ -1,8 +1,10 @@
 /**
  * The deterministic simulator: a whole cluster in one process under virtual time, with a faulty network and faulty
  * disks. It runs as a program (`main.ts`). This entry point exports the history checkers, which the system tests also
- * apply to real clusters, and the parts on which `@kqueuey/stack` runs servers and clients.
+ * apply to real clusters, the feature levels that those tests expect, and the parts on which `@kqueuey/stack` runs
+ * servers and clients.
  */
+export { LEVEL_MAX, LEVEL_MIN, lastReleaseOf } from "@kqueuey/base";
 export { checkHistory } from "./checkers/check-history.ts";
 export {
   type Checker,

@@ -9,7 +9,7 @@ import { Program } from "../harness/node-process.ts";
 import { listAt, numberAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
 import { expectLowestLevel } from "../versions/cluster-checks.ts";
-import { LOWEST_LEVEL } from "../versions/releases.ts";
+import { LOWEST_LEVEL, levelOf } from "../versions/releases.ts";
 import { checkContents, checkRestoredContents, notesOf } from "./contents.ts";
 import {
   BACKUP_FILE,
@@ -25,13 +25,6 @@ import { DAY_MS } from "./features/feature.ts";
 import { checkArrivals } from "./features/transit.ts";
 import { type Fixture, prepareFixture } from "./recorded-cluster.ts";
 import { clockOf, setClock } from "./shifted-clock.ts";
-
-/** The feature levels of the fixtures from release 1.0.0, by the release with which their names begin. */
-const RECORDED_LEVELS = new Map([
-  ["1.0.0", 7],
-  ["1.1.0", 8],
-  ["1.2.0", 9],
-]);
 
 describe("disk format compatibility", () => {
   const files = readdirSync(DATA_FOLDER);
@@ -133,8 +126,8 @@ async function startFixture(file: URL, defaultNodes: number): Promise<Fixture> {
 
 /** Expects that a fixture keeps its feature level, unless it must be migrated to the lowest level that is served. */
 async function expectLevel(cluster: Cluster, fileName: string): Promise<void> {
-  const [release = ""] = fileName.split("-");
-  const recorded = RECORDED_LEVELS.get(release) ?? 0;
+  const [release = ""] = fileName.split(/-|\.br$/);
+  const recorded = levelOf(release);
   if (recorded <= LOWEST_LEVEL) return await expectLowestLevel(cluster);
   await cluster.leader();
   for (const id of cluster.running) {

@@ -2,7 +2,7 @@
  * Records data directories and backups of the current version as fixtures for formats.test.ts. Run it once for each
  * new format, with the fixtures' name and their contents, and never again after that format has been released:
  *
- *     node scripts/run.mjs test/system/formats/write.ts 1.2.0-features features
+ *     node scripts/run.mjs test/system/formats/write.ts 1.3.0-features features
  *
  * A file in the repository has at most 64 KiB, so the contents are divided among the recordings in `RECORDINGS`.
  * Add `--drop-replicas` after `queues` if the format of the WAL has changed. It makes the fixture larger.

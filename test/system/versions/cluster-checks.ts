@@ -7,10 +7,12 @@ import { expect } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";
 import type { Program } from "../harness/node-process.ts";
 import { until } from "../harness/until.ts";
-import { LOWEST_LEVEL } from "./releases.ts";
+import { LOWEST_LEVEL, LOWEST_LEVEL_RELEASE } from "./releases.ts";
 
 /** What a node must say when it meets a peer whose release is too old. */
-export const BOTH_WAYS_FORWARD: RegExp = /stop all nodes.* or .*1\.1\.0.*kqueuey cluster upgrade/;
+export const BOTH_WAYS_FORWARD: RegExp = new RegExp(
+  `stop all nodes.* or .*${LOWEST_LEVEL_RELEASE.version}.*kqueuey cluster upgrade`,
+);
 
 /** Waits until the running nodes are ready, and expects that each is at the lowest served feature level by then. */
 export function expectLowestLevel(cluster: Cluster): Promise<void> {

@@ -1,5 +1,5 @@
 /**
- * Tests the client library and the command line of each earlier release against a new cluster with data groups. They
+ * Tests the client library and the command line of the previous release against a new cluster with data groups. They
  * know only a node that has no replica of their queue's group. The library also uses the queue once it is partitioned.
  */
 import { type ClusterClient, createClient } from "@kqueuey/client";
@@ -8,63 +8,59 @@ import { type Cluster, STABLE_LEADERS } from "../harness/cluster.ts";
 import { shareCluster } from "../harness/fixture.ts";
 import { until } from "../harness/until.ts";
 import { buildRelease } from "./earlier-program.ts";
-import { CURRENT_LEVEL, TESTED_RELEASES } from "./releases.ts";
+import { CURRENT_LEVEL, PREVIOUS_RELEASE } from "./releases.ts";
 
 const sharedCluster = shareCluster({ nodes: 4, flags: STABLE_LEADERS });
 
-test.for(TESTED_RELEASES)(
-  "the client library of release $version sends, receives, dead-letters and runs a worker through a node without a replica, with and without partitions",
-  async (release, { skip }) => {
-    const library = await (await buildRelease(release, skip)).loadClient();
-    const name = `library-${release.commit}`;
-    const endpoints = [await createQueues(await sharedCluster(), name)];
-    const use = async (discover: boolean): Promise<void> => {
-      const client = library.createClient({ endpoints, discover, timeoutMs: 60_000 });
-      await useQueue(client, name).finally(() => client.close());
-    };
-    await use(false);
-    // With discovery, the client moves to the leader of group 0, or follows leader hints.
-    await use(true);
-    await using current = createClient({ endpoints, timeoutMs: 60_000 });
-    await current.setQueueAttributes(name, { partitions: 3 });
-    await use(true);
-  },
-);
+test("the client library of the previous release sends, receives, dead-letters and runs a worker through a node without a replica, with and without partitions", async ({
+  skip,
+}) => {
+  const library = await (await buildRelease(PREVIOUS_RELEASE, skip)).loadClient();
+  const name = "library";
+  const endpoints = [await createQueues(await sharedCluster(), name)];
+  const use = async (discover: boolean): Promise<void> => {
+    const client = library.createClient({ endpoints, discover, timeoutMs: 60_000 });
+    await useQueue(client, name).finally(() => client.close());
+  };
+  await use(false);
+  // With discovery, the client moves to the leader of group 0, or follows leader hints.
+  await use(true);
+  await using current = createClient({ endpoints, timeoutMs: 60_000 });
+  await current.setQueueAttributes(name, { partitions: 3 });
+  await use(true);
+});
 
-test.for(TESTED_RELEASES)(
-  "the command line of release $version manages queues and messages through a node without a replica",
-  async (release, { skip }) => {
-    const earlier = await buildRelease(release, skip);
-    const name = `commands-${release.commit}`;
-    const endpoint = await createQueues(await sharedCluster(), name);
-    const kqueuey = async (line: string): Promise<string> =>
-      (await earlier.run([...line.split(" "), "--endpoint", endpoint])).stdout;
+test("the command line of the previous release manages queues and messages through a node without a replica", async ({
+  skip,
+}) => {
+  const earlier = await buildRelease(PREVIOUS_RELEASE, skip);
+  const name = "commands";
+  const endpoint = await createQueues(await sharedCluster(), name);
+  const kqueuey = async (line: string): Promise<string> =>
+    (await earlier.run([...line.split(" "), "--endpoint", endpoint])).stdout;
 
-    expect(await kqueuey("cluster status")).toContain("leader");
-    await kqueuey(`queue create ${name}.fifo --fifo`);
-    expect(await kqueuey("queue list")).toContain(`${name}.fifo`);
-    await kqueuey(`queue delete ${name}.fifo`);
-    await kqueuey(`queue set ${name} --visibility-timeout 5m`);
-    await kqueuey(`send ${name} hello`);
-    expect(JSON.parse(await kqueuey(`queue show ${name} --json`))).toMatchObject({ available: 1 });
-    if (release.level > 1) {
-      expect(await kqueuey(`message peek ${name}`)).toContain("hello");
-      expect(await kqueuey("top --json")).toContain(name);
-      expect(await kqueuey("dlq list")).toContain(`${name}-dead`);
-      expect(JSON.parse(await kqueuey("cluster lost --json"))).toMatchObject({ count: 0 });
-      expect(JSON.parse(await kqueuey("cluster nodes --json"))).toMatchObject({
-        level: CURRENT_LEVEL,
-      });
-      await kqueuey(`queue pause ${name}`);
-      await kqueuey(`queue resume ${name}`);
-    }
-    expect(await kqueuey(`poll ${name} --wait 10s --ack`)).toContain("hello");
-    expect(JSON.parse(await kqueuey(`queue show ${name} --json`))).toMatchObject({
-      available: 0,
-      inFlight: 0,
-    });
-  },
-);
+  expect(await kqueuey("cluster status")).toContain("leader");
+  await kqueuey(`queue create ${name}.fifo --fifo`);
+  expect(await kqueuey("queue list")).toContain(`${name}.fifo`);
+  await kqueuey(`queue delete ${name}.fifo`);
+  await kqueuey(`queue set ${name} --visibility-timeout 5m`);
+  await kqueuey(`send ${name} hello`);
+  expect(JSON.parse(await kqueuey(`queue show ${name} --json`))).toMatchObject({ available: 1 });
+  expect(await kqueuey(`message peek ${name}`)).toContain("hello");
+  expect(await kqueuey("top --json")).toContain(name);
+  expect(await kqueuey("dlq list")).toContain(`${name}-dead`);
+  expect(JSON.parse(await kqueuey("cluster lost --json"))).toMatchObject({ count: 0 });
+  expect(JSON.parse(await kqueuey("cluster nodes --json"))).toMatchObject({
+    level: CURRENT_LEVEL,
+  });
+  await kqueuey(`queue pause ${name}`);
+  await kqueuey(`queue resume ${name}`);
+  expect(await kqueuey(`poll ${name} --wait 10s --ack`)).toContain("hello");
+  expect(JSON.parse(await kqueuey(`queue show ${name} --json`))).toMatchObject({
+    available: 0,
+    inFlight: 0,
+  });
+});
 
 /** Creates a queue whose dead-letter queue is in another group. Returns the URL of a node without a replica of it. */
 async function createQueues(cluster: Cluster, name: string): Promise<string> {
@@ -87,7 +83,7 @@ async function createQueues(cluster: Cluster, name: string): Promise<string> {
   return cluster.url(cluster.running.find((id) => !replicas.includes(id)) ?? 0);
 }
 
-/** Uses only methods that every release has. */
+/** Uses only methods that the previous release has. */
 async function useQueue(client: ClusterClient, name: string): Promise<void> {
   const queue = client.queue(name);
   const { messageId } = await queue.send("fails");

@@ -18,12 +18,6 @@ const OUTPUT_BYTES_MAX = 64 * 1_048_576;
 const PUBLIC_MODULES: Readonly<Record<string, string>> = {
   "index.ts": "@kqueuey/client",
   "client.ts": "@kqueuey/client",
-  "client-types.ts": "@kqueuey/client",
-  "data.ts": "@kqueuey/client",
-  "new-message.ts": "@kqueuey/client",
-  "standard-schema.ts": "@kqueuey/client",
-  "transport.ts": "@kqueuey/client",
-  "types.ts": "@kqueuey/client",
   "api/client-types.ts": "@kqueuey/client",
   "api/deprecated-types.ts": "@kqueuey/client",
   "api/job-queue-types.ts": "@kqueuey/client",

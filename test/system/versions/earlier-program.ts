@@ -5,6 +5,7 @@ import {
   mkdirSync,
   mkdtempSync,
   readdirSync,
+  realpathSync,
   renameSync,
   rmSync,
   symlinkSync,
@@ -73,7 +74,8 @@ export async function buildRelease(
 ): Promise<BuiltRelease> {
   const commit = findCommit(release.commit);
   if (commit === undefined) return skip(`commit ${release.commit} is not in this clone's history`);
-  const folder = await buildOnce(commit);
+  // A node starts its edges by their real path, which differs if the cache is a symbolic link.
+  const folder = realpathSync(await buildOnce(commit));
   const program = join(folder, PROGRAM);
   return {
     program,

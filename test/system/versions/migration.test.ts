@@ -4,6 +4,7 @@
  */
 import { join } from "node:path";
 import { type ClusterClient, createAdminClient, createClient } from "@kqueuey/client";
+import { lastReleaseOf } from "@kqueuey/sim";
 import { expect, onTestFailed, onTestFinished, test } from "vitest";
 import { checkContents, type Notes, populate } from "../formats/contents.ts";
 import { changeJobsInLog, populateJobs } from "../formats/job-contents.ts";
@@ -32,7 +33,7 @@ import {
   storeMessages,
   storeSchedule,
 } from "./queue-checks.ts";
-import { LOWEST_LEVEL, LOWEST_LEVEL_RELEASE, MIGRATED_RELEASES, releaseOf } from "./releases.ts";
+import { LOWEST_LEVEL, MIGRATED_RELEASES, releaseOf } from "./releases.ts";
 import { startWith, stopNode } from "./rolling-restart.ts";
 
 const NODES = [1, 2, 3];
@@ -72,7 +73,7 @@ test.for(MIGRATED_RELEASES)(
     await client.createTopic("early");
     await expectLowestLevel(cluster);
     const finished = new RegExp(
-      `migration\\.finished .*from=${level} to=${LOWEST_LEVEL} .*${level <= JOBS_LEVEL ? "the right send" : `before ${LOWEST_LEVEL_RELEASE.version}`}`,
+      `migration\\.finished .*from=${level} to=${LOWEST_LEVEL} .*${level <= JOBS_LEVEL ? "the right send" : `up to ${lastReleaseOf(LOWEST_LEVEL - 1)}`}`,
     );
     for (const id of NODES) await cluster.program(id).waitForOutput(finished);
     await load.waitForSends(100);

@@ -6,17 +6,6 @@ import { MESSAGE_CASES, OTHER_CASES, type RetryCase } from "./retry-cases.ts";
 /** Repeats calls through the node at `url`, and expects their first responses and no further effect. */
 export type Retry = (url: string) => Promise<void>;
 
-/** The fields that release 1.1.0 does not know. Its `Extend` also lacks `worker`. */
-const NEW_FIELDS = [
-  "claimsLastAttempts",
-  "pollRole",
-  "report",
-  "claim",
-  "runningMs",
-  "crashed",
-  "omissionReason",
-];
-
 interface Attempt {
   readonly method: string;
   readonly request: unknown;
@@ -49,7 +38,7 @@ async function runCase(
   const queue = attributes?.["fifo"] === undefined ? name : `${name}.fifo`;
   const attempt = async (method: string, fields: object = {}): Promise<Attempt> => {
     const request = { ...addressOf(method, queue), ...fields };
-    const response = await callEitherRelease(url, method, request);
+    const response = await callWithRetries(url, method, request);
     expect(JSON.stringify(response), `${method} on ${queue}`).not.toContain('"error"');
     return { method, request, response };
   };
@@ -77,9 +66,9 @@ async function runCase(
 
   return async (retryUrl) => {
     for (const { method, request, response, ignored = [] } of attempts) {
-      const repeated = await callEitherRelease(retryUrl, method, request).catch(
-        (error: unknown) => ({ error: String(error) }),
-      );
+      const repeated = await callWithRetries(retryUrl, method, request).catch((error: unknown) => ({
+        error: String(error),
+      }));
       // On an overloaded machine, a retry can come after the minute for which its request id is remembered.
       const what = `after ${Date.now() - startedMs} ms: ${method} ${JSON.stringify(request)}`;
       expect.soft(normalize(repeated, ignored), what).toEqual(normalize(response, ignored));
@@ -97,15 +86,6 @@ function addressOf(method: string, queue: string): object {
   return { queue, requestId, ...(method.startsWith("TopicService/") && { topic: queue }) };
 }
 
-/** A node skips unknown fields in the binary encoding but rejects them in JSON, so this function then removes them. */
-function callEitherRelease(url: string, method: string, request: unknown): Promise<unknown> {
-  return callWithRetries(url, method, request).catch((error: unknown) => {
-    if (!/from JSON: key \S+ is unknown/.test(String(error))) throw error;
-    const unknown = method === "QueueService/Extend" ? ["worker", ...NEW_FIELDS] : NEW_FIELDS;
-    return callWithRetries(url, method, withoutFields(request, unknown));
-  });
-}
-
 function depthOf(description: unknown): number[] {
   return ["available", "inFlight", "delayed"].map((field) => numberAt(description, field));
 }
@@ -114,15 +94,9 @@ function settingsOf(description: unknown): unknown[] {
   return ["attributes", "createdAtMs", "pausedAtMs"].map((field) => at(description, field));
 }
 
-/** Removes the remaining time of leases, and adds the defaults of the fields that earlier releases lack. */
+/** Removes the remaining time of leases, and the other fields that may differ in a retry. */
 function normalize(response: unknown, ignored: readonly string[]): object {
-  return {
-    requiresClaims: false,
-    suspects: [],
-    crashedTwice: [],
-    hasShortLeases: false,
-    ...withoutFields(response, ["leaseRemainingMs", ...ignored]),
-  };
+  return withoutFields(response, ["leaseRemainingMs", ...ignored]);
 }
 
 function withoutFields(message: unknown, fields: readonly string[]): object {

@@ -9,20 +9,20 @@ import { startCluster } from "../harness/fixture.ts";
 import { until } from "../harness/until.ts";
 import { expectLevel, waitForGroups } from "./cluster-checks.ts";
 import { buildRelease } from "./earlier-program.ts";
-import { CURRENT_LEVEL, ROLLING_RELEASES } from "./releases.ts";
+import { CURRENT_LEVEL, PREVIOUS_RELEASE } from "./releases.ts";
 import { makeFirstAttempts, type Retry } from "./retried-calls.ts";
 import { startWith, stopNode } from "./rolling-restart.ts";
 
 const TIMEOUT_MS = 120_000;
 
-describe.each(ROLLING_RELEASES.flatMap((release) => [1, 3].map((nodes) => ({ release, nodes }))))(
-  "retried calls and jobs in a cluster of size $nodes that starts with release $release.version",
+describe.each([1, 3])(
+  "retried calls and jobs in a cluster of size %i that starts with the previous release",
   { timeout: 600_000 },
-  ({ release, nodes }) => {
+  (nodes) => {
     test("each takes effect once across an upgrade and any rise of the feature level", async ({
       skip,
     }) => {
-      const { program } = await buildRelease(release, skip);
+      const { program } = await buildRelease(PREVIOUS_RELEASE, skip);
       const cluster = await startCluster({ nodes, program, flags: STABLE_LEADERS });
       const options = { endpoints: cluster.endpoints, timeoutMs: TIMEOUT_MS };
       await using client = createClient(options);
@@ -45,13 +45,13 @@ describe.each(ROLLING_RELEASES.flatMap((release) => [1, 3].map((nodes) => ({ rel
     });
 
     test("each takes effect once across a rollback", async ({ skip }) => {
-      const { program } = await buildRelease(release, skip);
+      const { program } = await buildRelease(PREVIOUS_RELEASE, skip);
       const cluster = await startCluster({ nodes, program, flags: STABLE_LEADERS });
       await using client = createClient({ endpoints: cluster.endpoints, timeoutMs: TIMEOUT_MS });
       await waitForGroups(client, nodes);
       await Promise.all(cluster.nodes.map(({ id }) => stopNode(cluster, id)));
       for (const { id } of cluster.nodes) startWith(cluster, id, undefined);
-      await expectLevel(cluster, release.level);
+      await expectLevel(cluster, PREVIOUS_RELEASE.level);
       const worker = await startWorker(client);
       for (const { id } of cluster.nodes)
         await expectRetriesAcrossRestart(cluster, worker, id, program);
@@ -87,7 +87,7 @@ interface CheckedWorker {
   stop(): Promise<unknown>;
 }
 
-/** Starts a worker of the current version. Its jobs have one attempt, so it must claim each from feature level 9. */
+/** Starts a worker of the current version. Its jobs have one attempt, so it must claim each. */
 async function startWorker(client: ClusterClient): Promise<CheckedWorker> {
   await client.createQueue("jobs", { attributes: { attempts: 1 } });
   const queue = client.queue("jobs");
@@ -101,7 +101,7 @@ async function startWorker(client: ClusterClient): Promise<CheckedWorker> {
       if (text.startsWith("long")) await changed;
       return { text };
     },
-    // A lease must outlast the restart of a single node, because it gets no grace below feature level 9.
+    // The long lease keeps this test independent of the grace that leases get after an outage.
     {
       visibilityTimeoutMs: TIMEOUT_MS,
       concurrency: 4,

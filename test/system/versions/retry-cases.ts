@@ -1,6 +1,6 @@
 /**
  * Lists the calls that change state and have a request id. Each case is arranged so that a second execution would
- * change either the response or the queue. The requests include the fields that release 1.1.0 lacks.
+ * change either the response or the queue.
  */
 import { listAt, textAt } from "../harness/rpc.ts";
 
@@ -127,9 +127,8 @@ export const MESSAGE_CASES: Readonly<Record<string, RetryCase>> = {
       });
       const followUps = [PLAIN, inSlot("s")].map((message) => ({ queue, message }));
       const withKey = await completion({}, [{ queue, message: keyed("k") }]);
-      // After a change of the leader, a node of release 1.1.0 returns the id that this message had in the outbox.
-      await retried("JobService/Complete", { ...source, ...withKey }, ["messageIds"]);
-      // From feature level 9, these entries name their predecessors, because they share a slot.
+      await retried("JobService/Complete", { ...source, ...withKey });
+      // These entries name their predecessors, because they share a slot.
       const entries: Fields[] = [];
       for (const result of [{ text: "42" }, { omissionReason: "too large" }, {}]) {
         await retried("JobService/Complete", {
