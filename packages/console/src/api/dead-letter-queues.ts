@@ -35,15 +35,23 @@ export async function deadLetterQueuesOf(
   return new Set(unconsumed.filter((queue) => cache.get(queue)?.isForDeadLetters === true));
 }
 
+/** Returns whether a queue's first message is a dead letter, or undefined if the queue is empty. */
+export async function startsWithDeadLetter(
+  queue: string,
+  signal: AbortSignal,
+): Promise<boolean | undefined> {
+  const request = { queue, state: "all", limit: 1, bodyBytes: 0 };
+  const [first] = (await inspectApi.peekMessages(request, { signal })).messages;
+  return first && sourceOf(first) !== undefined;
+}
+
 async function classify(queue: string, signal: AbortSignal): Promise<void> {
   const store = (isForDeadLetters: boolean): void => {
     cache.set(queue, { isForDeadLetters, atMs: performance.now() });
   };
-  const request = { queue, state: "all", limit: 1, bodyBytes: 0 };
   try {
-    const { messages } = await inspectApi.peekMessages(request, { signal });
-    const [first] = messages;
-    if (first !== undefined) store(sourceOf(first) !== undefined);
+    const isDeadLetter = await startsWithDeadLetter(queue, signal);
+    if (isDeadLetter !== undefined) store(isDeadLetter);
   } catch (error) {
     // Without the right to peek, treat it as an ordinary queue. Other errors are temporary, so they are not cached.
     if (!signal.aborted && problemOf(error).kind === "denied") store(false);

@@ -1,9 +1,15 @@
 /** The dead letters tab of the queue page. */
 import { Toast } from "@base-ui/react/toast";
-import { type DescribeQueueResponse, type MoveTask, ownerOfManagedQueue } from "@kqueuey/contract";
-import { type ReactNode, useCallback, useRef, useState } from "react";
+import {
+  type DescribeQueueResponse,
+  defaultAttempts,
+  type MoveTask,
+  ownerOfManagedQueue,
+} from "@kqueuey/contract";
+import { type ReactNode, useCallback, useEffect, useRef, useState } from "react";
 import { queueApi } from "../../api/clients.ts";
 import { redriveDestinationOf } from "../../api/dead-letter.ts";
+import { startsWithDeadLetter } from "../../api/dead-letter-queues.ts";
 import { type Live, usePolling } from "../../api/live.ts";
 import { errorToastOf } from "../../api/problem.ts";
 import { Icon } from "../../components/icon.tsx";
@@ -29,9 +35,41 @@ interface DeadLettersProps {
 }
 
 /** Lists a queue's dead letters, and offers to redrive, delete or purge them. */
-export function DeadLetters({ description, reported = 0, onChange }: DeadLettersProps): ReactNode {
+export function DeadLetters(props: DeadLettersProps): ReactNode {
+  const { description, reported = 0 } = props;
+  const isStore = useIsNamedDeadLetterQueue(description) && reported === 0;
+  const target = isStore ? undefined : description.attributes?.deadLetter?.queue;
+  return <DeadLettersIn key={target} {...props} target={target} />;
+}
+
+/**
+ * Whether a queue with the default attempts has been seen to hold the dead letters of others. A user creates such a
+ * queue without options, so its attributes do not tell.
+ */
+function useIsNamedDeadLetterQueue(description: DescribeQueueResponse): boolean {
   const { queue, attributes, available, inFlight, delayed } = description;
-  const target = attributes?.deadLetter?.queue;
+  const hasDefaultAttempts = attributes?.jobs?.attempts === defaultAttempts(false);
+  const hasMessages = available + inFlight + delayed > 0;
+  const [found, setFound] = useState<string>();
+  useEffect(() => {
+    if (!hasDefaultAttempts || !hasMessages) return;
+    const ending = new AbortController();
+    startsWithDeadLetter(queue, ending.signal).then(
+      (isDeadLetter) => isDeadLetter && setFound(queue),
+      // The list below reports why the messages cannot be read.
+      () => undefined,
+    );
+    return () => ending.abort();
+  }, [queue, hasDefaultAttempts, hasMessages]);
+  return found === queue;
+}
+
+/** `target` is the queue that stores the dead letters, or undefined if that is the described queue itself. */
+function DeadLettersIn(
+  props: DeadLettersProps & { readonly target: string | undefined },
+): ReactNode {
+  const { description, reported = 0, onChange, target } = props;
+  const { queue, available, inFlight, delayed } = description;
   // A queue without a dead-letter queue may itself be the dead-letter queue of others.
   const state = target === undefined ? "all" : "dead_letters";
   const peeking = usePeek(queue, state, scanDeadLetters);
