@@ -11,7 +11,7 @@ test.for([
   { reads: "stale", violations: 1 },
 ])("the probe reports a violation only for stale reads: $reads", async ({ reads, violations }) => {
   const ending = new AbortController();
-  const values: unknown[] = [{ retentionMs: 345_600_000 }];
+  const values: unknown[] = [{ retentionMs: 4_294_967_295 }];
   let lateReads = 0;
   const server = createServer((request, response) => {
     void json(request).then((body) => {

@@ -6,7 +6,9 @@ import { at, CallFailure, call, numberAt } from "../harness/rpc.ts";
 
 const PAUSE_MS = 250;
 const ATTEMPT = { timeoutMs: 3_000 } as const;
-/** The default retention of four days. Each write adds a millisecond. */
+/** A description has this value while the retention is off, as it is in a new queue. */
+const INITIAL_RETENTION_MS = 4_294_967_295;
+/** A retention of four days, which outlasts every run. Each write adds a millisecond. */
 const RETENTION_MS = 345_600_000;
 /** The check ignores the counters of a read. */
 const COUNTERS = { available: 0, inFlight: 0, delayed: 0 } as const;
@@ -20,7 +22,7 @@ export async function probeAttributes(
 ): Promise<string[]> {
   const history = new History();
   const now = () => ({ client: 0, atMs: performance.now() });
-  const initial = { retentionMs: RETENTION_MS };
+  const initial = { retentionMs: INITIAL_RETENTION_MS };
   history.complete(
     history.invoke({ kind: "create", queue, attributes: initial }, now()),
     DONE,
