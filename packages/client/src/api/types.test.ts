@@ -66,13 +66,13 @@ describe("the public types", () => {
     expectTypeOf(use).toBeFunction();
   });
 
-  test("an object with its own numeric priority can be sent, and a test double gets it as a NewMessage", () => {
+  test("a test double gets a NewMessage, which cannot have a numeric priority", () => {
     const sent: NewMessage[] = [];
     const queue: Pick<JobQueue, "send"> = {
       send: async (message) => ({ messageId: "id", sequence: sent.push(message) }),
     };
-    const row = { body: "ticket", priority: 5 };
-    expectTypeOf(queue.send(row)).resolves.toEqualTypeOf<Sent>();
+    expectTypeOf({ body: "ticket", priority: 5 }).not.toExtend<NewMessage>();
+    expectTypeOf(queue.send({ body: "ticket" })).resolves.toEqualTypeOf<Sent>();
   });
 
   test("a follow-up message must have the data type of its queue handle", () => {

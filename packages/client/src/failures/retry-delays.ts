@@ -8,7 +8,7 @@ import {
 } from "@kqueuey/contract";
 import type { Message, RetryDelays, WorkOptions } from "../api/types.ts";
 import { checkedLater, checkRange, invalidValue, type RulesOf } from "../validation/arguments.ts";
-import { warnUnknownOptions } from "../validation/unknown-options.ts";
+import { rejectUnknownOptions } from "../validation/unknown-options.ts";
 
 const FIRST_MS = 1_000;
 const LONGEST_MS = RETRY_DEFAULTS.maxMs;
@@ -57,7 +57,7 @@ function exponentialBackoff(
   retry: RetryDelays,
   random: () => number,
 ): (message: Message) => number {
-  warnUnknownOptions("retry", retry, RETRY);
+  rejectUnknownOptions("retry", retry, RETRY);
   const { max: delayMax } = JOB_LIMITS.retryDelayMs;
   const initialMs = readField(retry, "initialMs", 0, delayMax) ?? FIRST_MS;
   // With `initialMs`, the object is a valid policy for a queue, and must mean the same here.

@@ -95,5 +95,3 @@ function isSimilar(written: string, known: string): boolean {
   const differing = Math.max(a.length, b.length) - same - end;
   return differing <= WRONG_LETTERS_MAX && differing < same + end;
 }
-
-export { rejectUnknownOptions as warnUnknownOptions };
