@@ -35,6 +35,12 @@ export const STACK_BUGS: readonly StackBug[] = [
     find: "return earliestDeadline(grant) - now >= REPLAYED_LEASE_MS_MIN;",
     replace: "return false;",
   }),
+  bug("default-queue-has-more-attempts", "attempts", {
+    file: "server/src/broker/queues/queue-admin.ts",
+    find: "{ ...managed, maximumReceives }",
+    replace: "{ ...managed, maximumReceives: maximumReceives + 1 }",
+    tuning: { features: ["history", "failures"], attempts: 25 },
+  }),
   bug("cancelled-receive-is-forgotten", "attempts", {
     file: "client/src/consumer/abandoned-receives.ts",
     find: "if (timeoutMs <= 0) return [];",
