@@ -36,6 +36,6 @@ async function expectForwarding(cluster: Cluster): Promise<void> {
   }
   for (const url of cluster.endpoints) {
     await using caller = createClient({ endpoints: [url], discover: false, timeoutMs: 60_000 });
-    expect((await caller.listQueueStats()).queues).toHaveLength(3);
+    expect((await caller.listQueueStats({ omitManaged: true })).queues).toHaveLength(3);
   }
 }
