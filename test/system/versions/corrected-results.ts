@@ -14,7 +14,55 @@ type Correction = readonly [count: number, earlier: string, current: string];
 export type Corrections = Readonly<Record<string, readonly Correction[]>>;
 
 /** The corrections of the previous release's tests. A new release starts without any. */
-export const CORRECTIONS: Corrections = {};
+export const CORRECTIONS: Corrections = {
+  // A new queue has attempts, and thus a managed dead-letter queue.
+  "client.test.ts": [
+    [1, "listQueues({ limit: 2 })", "listQueues({ limit: 3 })"],
+    [1, 'queues: ["dead", "orders"],', 'queues: ["dead", "dead.dead", "orders"],'],
+    [1, 'queues: ["q"],', 'queues: ["q", "q.dead"],'],
+  ],
+  "deprecated-aliases.test.ts": [
+    [1, "available: 2 }]);", 'available: 2 }, { name: "jobs.dead" }]);'],
+  ],
+  "testing/start-test-cluster.test.ts": [
+    [1, 'queues).toEqual(["q"])', 'queues).toEqual(["q", "q.dead"])'],
+  ],
+  // An unknown or unusable property is an error instead of a warning.
+  "api/types.test.ts": [[1, '"ticket", priority: 5 }', '"ticket" }']],
+  "testing/options.test.ts": [
+    [
+      1,
+      "await (await startTestCluster(options)).stop();",
+      'await expect(startTestCluster(options)).rejects.toThrow("did you mean declare?");',
+    ],
+    [
+      1,
+      "createTestCluster(scripted);",
+      'expect(() => createTestCluster(scripted)).toThrow("did you mean nodes?");',
+    ],
+    [
+      1,
+      "expect(warn.mock.calls.map(([text]) => text)).toEqual(",
+      "expect(warn.mock.calls.map(([text]) => text)).not.toEqual(",
+    ],
+  ],
+  // A job that a shutdown cuts short uses no attempt, and has no failure.
+  "worker/handler-results.test.ts": [
+    [
+      1,
+      'receiveCount: 2, lastError: "the worker stopped while processing this message"',
+      "receiveCount: 1, lastError: undefined",
+    ],
+  ],
+  // A worker that stops reports the acknowledgements that it leaves unconfirmed.
+  "worker/worker.test.ts": [
+    [
+      1,
+      'expect(errors.map(String)).toEqual(["Error: failed"]);',
+      'expect(errors).toMatchObject([{ message: "failed" }, { code: "OUTCOME_UNKNOWN" }]);',
+    ],
+  ],
+};
 
 /** Returns the test sources, by path, with the corrections. Throws if a correction's file or count does not match. */
 export function withCorrectedResults(

@@ -6,6 +6,9 @@ import { MESSAGE_CASES, OTHER_CASES, type RetryCase } from "./retry-cases.ts";
 /** Repeats calls through the node at `url`, and expects their first responses and no further effect. */
 export type Retry = (url: string) => Promise<void>;
 
+/** The fields of responses that the previous release lacks. */
+const NEW_FIELDS = ["retentionOff"];
+
 interface Attempt {
   readonly method: string;
   readonly request: unknown;
@@ -91,12 +94,13 @@ function depthOf(description: unknown): number[] {
 }
 
 function settingsOf(description: unknown): unknown[] {
-  return ["attributes", "createdAtMs", "pausedAtMs"].map((field) => at(description, field));
+  const known = withoutFields(description, NEW_FIELDS);
+  return ["attributes", "createdAtMs", "pausedAtMs"].map((field) => at(known, field));
 }
 
 /** Removes the remaining time of leases, and the other fields that may differ in a retry. */
 function normalize(response: unknown, ignored: readonly string[]): object {
-  return withoutFields(response, ["leaseRemainingMs", ...ignored]);
+  return withoutFields(response, ["leaseRemainingMs", ...NEW_FIELDS, ...ignored]);
 }
 
 function withoutFields(message: unknown, fields: readonly string[]): object {
