@@ -112,6 +112,12 @@ export const STACK_BUGS: readonly StackBug[] = [
     replace: "followUps.size > 1) ||",
     tuning: { features: ["history", "followUps", "results"] },
   }),
+  bug("own-acknowledgement-drops-follow-ups", "follow-ups", {
+    file: "client/src/consumer/delivered-message.ts",
+    find: "(handler.followUps?.size ?? 0) > 0",
+    replace: "false",
+    tuning: { features: ["history", "followUps"] },
+  }),
   bug("batch-keeps-only-its-last-result", "results", {
     file: "client/src/worker/batches/batch-marks.ts",
     find: "this.results.set(message, result);",
