@@ -232,7 +232,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Copies from topic {{ $labels.topic }} have waited for queue {{ $labels.queue }} for {{ $value | humanizeDuration }}."
-          description: "The queue is full or unavailable, as `kqueuey topic show` reports. At the backlog limit, a full queue misses new copies, and an unavailable one makes publishes fail."
+          description: "The queue is full, missing or unavailable, as `kqueuey topic show` reports. At the backlog limit, copies become dead letters or publishes fail."
       - alert: KQueueyCopiesDropped
         expr: time() - max by (job, cluster, namespace, service, topic) (kqueuey_topic_last_drop_timestamp_seconds) < 1800
         labels: { severity: warning }

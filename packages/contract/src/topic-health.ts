@@ -13,6 +13,7 @@ interface SubscriptionStatus {
   readonly queue: string;
   readonly state?: string | undefined;
   readonly isDraining: boolean;
+  readonly keepsCopies?: boolean | undefined;
   readonly deadLetterQueue?: string | undefined;
   readonly counts?: CopyCounts | undefined;
 }
@@ -52,14 +53,11 @@ export function diagnoseSubscription(
   subscription: SubscriptionStatus,
   clock: Clock,
 ): readonly TopicProblem[] {
-  const { topic, queue, state, counts, deadLetterQueue } = subscription;
-  const remedy =
-    state === "full"
-      ? "the queue is full, so add workers or raise its maximum length"
-      : "check that the nodes are up and have disk space";
+  const { topic, queue, counts, deadLetterQueue } = subscription;
+  const remedy = backlogRemedy(subscription);
   const fallback =
     deadLetterQueue === undefined
-      ? "give the subscription a dead-letter queue to keep such copies"
+      ? "to keep such copies, subscribe the queue again or give the subscription a dead-letter queue"
       : `check that the dead-letter queue ${deadLetterQueue} exists and accepts them`;
   const advice = {
     backlog: `${remedy}; to delete the waiting copies, run kqueuey topic discard ${topic} ${queue}`,
@@ -72,16 +70,23 @@ export function diagnoseSubscription(
   ];
 }
 
+function backlogRemedy({ state, keepsCopies }: SubscriptionStatus): string {
+  if (state === "full") return "the queue is full, so add workers or raise its maximum length";
+  if (state === "missing") return "create the queue";
+  if (state === "forbidden") return "allow the topic in the queue's policy";
+  const check = "check that the nodes are up and have disk space";
+  if (state !== "ok" || keepsCopies !== true) return check;
+  return `${check}, and that a dead-letter queue can take the copies that are too large for the queue`;
+}
+
 function undeliverable(subscription: SubscriptionStatus): readonly TopicProblem[] {
-  const { topic, queue, state, isDraining, deadLetterQueue } = subscription;
+  const { topic, queue, state, isDraining, keepsCopies, deadLetterQueue } = subscription;
   if (isDraining || (state !== "missing" && state !== "forbidden")) return [];
-  const [cause, remedy] =
-    state === "missing"
-      ? ["does not exist", "create the queue"]
-      : ["forbids delivery", "allow the topic in the queue's policy"];
-  const fate = deadLetterQueue === undefined ? "are dropped" : `go to ${deadLetterQueue}`;
+  const cause = state === "missing" ? "does not exist" : "forbids delivery";
+  const otherwise = keepsCopies ? "wait until the backlog stops the topic" : "are dropped";
+  const fate = deadLetterQueue === undefined ? otherwise : `go to ${deadLetterQueue}`;
   const summary = `queue ${queue} ${cause}, so its copies from topic ${topic} ${fate}`;
-  const advice = `${remedy}, or run kqueuey topic unsubscribe ${topic} ${queue}`;
+  const advice = `${backlogRemedy(subscription)}, or run kqueuey topic unsubscribe ${topic} ${queue}`;
   return [{ kind: "undeliverable", summary, advice }];
 }
 

@@ -147,7 +147,9 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 24,
-    schemas: "d064fff4b116fd6f",
-    summary: "A retention that is off, lists of queues by retention, interruptions.",
+    schemas: "ec30bb0fa8c79da8",
+    summary:
+      "A retention that is off, lists of queues by retention, interruptions, " +
+      "whether a subscription keeps its copies, the source in lists and cancellations of move tasks.",
   },
 ];

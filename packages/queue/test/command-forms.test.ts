@@ -109,6 +109,10 @@ publishKeyed                    194    0f5c8b7a  9              5           [96 
 discardCopies                   26     fe0244a9  7              4096        []            3
 deliver, copies                 174    e89e6bc3  7              2           [81 136]      6
 deliver, copy with a reason     106    960360ee  8              1           [60]          6
+deliver, copy with a source     112    c6b5ca8e  11             1           [60]          6
+putSubscription, kept           69     3eb29e32  11             1           []            3
+publish, kept                   64     f1219a56  11             2           [46]          3
+publishKeyed, kept              194    87c6d8d8  11             5           [96 176]      3
 deliver, notification           106    aea5c1e5  7              1           [88]          6
 settleShipment, unsuitable      23     56ee8fed  7              1           []            3
 recall, forbidden               33     94eff589  7              1           []            3

@@ -215,6 +215,23 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
       }),
     ),
   ),
+  "deliver, copy with a source": command(
+    deliver(
+      1,
+      arriving(queue, {
+        originSequence: 2,
+        copy: { distance: 1, isDeadLetter: true, source: 3 },
+        failure: "why",
+      }),
+    ),
+  ),
+  "putSubscription, kept": putSubscription(queue, { queue: "billing", copyPolicy: "keep" }),
+  "publish, kept": publish([{ to: [10], isKept: true }]),
+  "publishKeyed, kept": encodeKeyedBatch({
+    isPublish: true,
+    parts: ["a", "b"].map((id) => publish([{ to: [10], isKept: id === "b" }], { id })),
+    ...keyedBatch,
+  }),
   "deliver, notification": command(
     deliver(
       1,

@@ -36,6 +36,7 @@ export interface TestPublish {
   /** Gives every copy an envelope of this size. */
   readonly envelopeBytes?: number | undefined;
   readonly hasDeadLetterQueue?: boolean;
+  readonly isKept?: boolean;
   readonly copyOptions?: BodyRecord["copyOptions"];
 }
 
@@ -79,6 +80,7 @@ export function publish(
       id: queueId(subscription),
       isRaw: message.envelopeBytes === undefined,
       deadLetterQueue: message.hasDeadLetterQueue ? "dead" : "",
+      copyPolicy: message.isKept ? ("keep" as const) : ("drop" as const),
     })),
   }));
   const command = {

@@ -46,6 +46,7 @@ export const SITUATION_PLANS: Readonly<Record<number, readonly ((plan: Plan) => 
   10: [withSharedBodies],
   11: [withReusedIds],
   12: [withBackups, withFullDisks, withUpgrade],
+  13: [withKeptBacklogs, withKeptCopies],
 };
 
 /** Completes the plan of a workload with one topic. */
@@ -155,6 +156,26 @@ export function withDeadLetters(plan: Plan): Plan {
     queueChanges: ["recreate-queue"],
     changePauseMs: 300,
     rates: { deadLetter: ALWAYS, large: 4_000 },
+  });
+}
+
+/** Has native subscriptions of two full queues, of which one has a managed dead-letter queue. */
+export function withKeptBacklogs(plan: Plan): Plan {
+  return withTopicLoad(plan, {
+    subscribers: [{ ...SLOW, hasManagedQueue: true }, SLOW],
+    limits: { full: 3, backlog: 12 },
+    rates: { native: ALWAYS, followUp: 3_000 },
+  });
+}
+
+/** Has native subscriptions that come and go, of queues that are too small, full or being recreated. */
+export function withKeptCopies(plan: Plan): Plan {
+  return withTopicLoad(plan, {
+    subscribers: [{ isSmall: true, hasManagedQueue: true }, { isSmall: true }, SLOW],
+    topicChanges: ["subscription"],
+    queueChanges: ["recreate-queue"],
+    changePauseMs: 300,
+    rates: { native: ALWAYS, large: 4_000 },
   });
 }
 

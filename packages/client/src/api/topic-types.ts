@@ -69,8 +69,9 @@ export interface SubscribeOptions<Data = unknown> extends CallOptions {
   /** Whether the filter is applied to the message's JSON body or to its attributes. Default: `"body"`. */
   readonly filterScope?: "body" | "attributes" | undefined;
   /**
-   * The queue for the copies that cannot be delivered, for example because the subscribed queue was deleted. By default
-   * they are dropped and counted. A message whose handler fails goes to the subscribed queue's own dead-letter queue.
+   * The queue for the copies that cannot be delivered, for example because the subscribed queue stays full. By default
+   * they become dead letters of the subscribed queue, or else wait. A message whose handler fails always goes to the
+   * subscribed queue's own dead-letter queue.
    */
   readonly deadLetterQueue?: string | { readonly name: string } | undefined;
   /** Wraps each message in the JSON envelope of Amazon SNS, for consumers that expect it. Default: `false`. */
@@ -94,6 +95,8 @@ export interface SubscriptionDescription extends Subscription {
   readonly state: "ok" | "missing" | "forbidden" | "full" | "unavailable";
   /** Whether the subscription has ended, and is described only until its backlog has been delivered. */
   readonly isDraining: boolean;
+  /** Whether a copy that no queue can take waits in the backlog. A subscription of the SNS API drops it instead. */
+  readonly keepsCopies: boolean;
   /** It is `undefined` while the topic is unavailable. */
   readonly counts: SubscriptionCounts | undefined;
 }

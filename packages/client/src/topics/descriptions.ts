@@ -26,6 +26,7 @@ export function topicDescriptionOf(response: DescribeTopicResponse): TopicDescri
       ...subscriptionOf(each),
       state: STATES.find((state) => state === each.state) ?? "unavailable",
       isDraining: each.isDraining,
+      keepsCopies: each.keepsCopies,
       counts: each.counts && countsOf(each.counts),
     })),
   };

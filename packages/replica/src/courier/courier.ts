@@ -187,8 +187,9 @@ export class Courier implements LeaderTask {
     return this.#subscriptions.expected;
   }
 
-  /** Whether the lane of a subscription leads to a group that has stopped answering. */
-  isUnreachable(laneId: number): boolean {
+  /** Whether the lane of a subscription leads to no queue as of an entry, or to a group that has stopped answering. */
+  isUnreachable(laneId: number, entry: number): boolean {
+    if (this.#subscriptions.isBlocked(laneId, entry)) return true;
     const group = this.#subscriptions.groupOf(laneId);
     return group !== undefined && this.hasStoppedAnswering(group, STALLED_AFTER_MS);
   }

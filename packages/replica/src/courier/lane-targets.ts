@@ -2,9 +2,13 @@
  * Resolves the lanes of subscriptions to queues. A subscription names its queue, so a queue that is deleted and created
  * again is served again. The results come from this node's replica of group 0 and may be stale, so a lane is given up
  * only after a linearizable read (see metadata-read.ts).
+ *
+ * The copies of a subscription that keeps them leave a lane only for a queue that accepts them. They are dropped only
+ * when both the subscription and its queue have been removed.
  */
 import type { GroupId } from "@kqueuey/base";
 import type { Partition, QueueId, QueueMachine, SubscriptionLane } from "@kqueuey/queue";
+import { firstLevelWith } from "@kqueuey/queue";
 import type { CopyPermission } from "../api/ports.ts";
 
 /** A queue that accepts the copies of a lane. */
@@ -15,9 +19,8 @@ export interface AcceptingQueue {
   readonly isFifo: boolean;
   readonly partitions: readonly Partition[] | undefined;
   readonly isDeadLetter: boolean;
-  readonly isDraining: boolean;
-  /** Whether an undeliverable copy moves on to a dead-letter lane. */
-  readonly deadLetters: boolean;
+  /** Whether the courier moves the excess of a full lane to the dead-letter lane. */
+  readonly divertsExcess: boolean;
   /** The lanes of the queue's earlier subscriptions to a FIFO topic. Their copies must arrive first. */
   readonly predecessors: readonly number[];
 }
@@ -26,11 +29,12 @@ export interface AcceptingQueue {
 export interface Undeliverable {
   readonly kind: "undeliverable";
   readonly reason: "target-gone" | "forbidden" | "full";
+  /** Whether the copies move on to a dead-letter lane. Otherwise they are dropped. */
   readonly deadLetters: boolean;
 }
 
-/** Where a lane leads. It is "pending" while its queue is being created. */
-type LaneTarget = AcceptingQueue | Undeliverable | { readonly kind: "pending" };
+/** Where a lane leads. It is "pending" while its queue is being created, and "blocked" until an operator acts. */
+type LaneTarget = AcceptingQueue | Undeliverable | { readonly kind: "pending" | "blocked" };
 
 /** What {@link LaneTargets} needs from its node. */
 export interface LaneTargetsDeps {
@@ -40,6 +44,8 @@ export interface LaneTargetsDeps {
 }
 
 const PENDING: LaneTarget = { kind: "pending" };
+const BLOCKED: LaneTarget = { kind: "blocked" };
+const MANAGED_LEVEL = firstLevelWith("keepsCopies");
 
 /** A cache of the targets, which lasts until the replica of group 0 applies another entry. */
 export class LaneTargets {
@@ -69,18 +75,23 @@ export class LaneTargets {
 
   #resolve(metadata: QueueMachine, laneId: number): LaneTarget {
     const lane = metadata.subscriptions.lane(laneId);
-    const deadLetters = lane?.isDeadLetter === false && lane.subscription.deadLetterQueue !== "";
-    const missing: Undeliverable = { kind: "undeliverable", reason: "target-gone", deadLetters };
-    const entry = lane && metadata.findQueue(lane.queue);
-    if (lane === undefined || entry === undefined || entry.state === "deleting") return missing;
+    if (lane === undefined)
+      return { kind: "undeliverable", reason: "target-gone", deadLetters: false };
+    const entry = metadata.findQueue(lane.queue);
+    const isUsable = !lane.isManaged || metadata.level >= MANAGED_LEVEL;
+    if (entry === undefined || entry.state === "deleting" || !isUsable)
+      return this.#withoutQueue(metadata, lane, "target-gone");
     const { topic, queue, isTrusted, isDeadLetter } = lane;
     const { queueId, group } = entry;
     const target = metadata.transfers.target(queueId);
     if (entry.state === "reserved" || target === undefined) return PENDING;
-    if (target.isFifo && topic.definition.attributes.fifo === undefined) return missing;
+    if (target.isFifo && topic.definition.attributes.fifo === undefined)
+      return this.#withoutQueue(metadata, lane, "target-gone");
     const request = { topic: topic.name, queue, queueId, isTrusted };
     if (!this.#deps.acceptsCopies(request, metadata))
-      return { kind: "undeliverable", reason: "forbidden", deadLetters };
+      return this.#withoutQueue(metadata, lane, "forbidden");
+    // A FIFO group must not continue behind a dead letter, unless the subscriber has asked for a dead-letter queue.
+    const mayDivert = !target.isFifo || lane.subscription.deadLetterQueue !== "";
     return {
       kind: "queue",
       queueId,
@@ -88,10 +99,30 @@ export class LaneTargets {
       isFifo: target.isFifo,
       partitions: target.partitions,
       isDeadLetter,
-      isDraining: lane.subscription.isDraining,
-      deadLetters,
+      divertsExcess: mayDivert && this.#canDivert(lane),
       predecessors: target.isFifo ? predecessorsOf(lane) : [],
     };
+  }
+
+  /** Decides what happens to the copies of a lane whose queue does not accept them. */
+  #withoutQueue(
+    metadata: QueueMachine,
+    lane: SubscriptionLane,
+    reason: Undeliverable["reason"],
+  ): LaneTarget {
+    const { queue, deadLetterQueue, copyPolicy, isDraining } = lane.subscription;
+    const kind = "undeliverable";
+    if (copyPolicy !== "keep")
+      return { kind, reason, deadLetters: !lane.isDeadLetter && deadLetterQueue !== "" };
+    if (this.#canDivert(lane)) return { kind, reason, deadLetters: true };
+    const isQueueGone = (metadata.findQueue(queue)?.state ?? "deleting") === "deleting";
+    return isDraining && isQueueGone ? { kind, reason, deadLetters: false } : BLOCKED;
+  }
+
+  /** Whether the lane leads to the queue of a subscription that keeps its copies and has a dead-letter queue now. */
+  #canDivert({ subscription, isDeadLetter }: SubscriptionLane): boolean {
+    if (isDeadLetter || subscription.copyPolicy !== "keep") return false;
+    return this.of(subscription.id + 1).kind === "queue";
   }
 }
 

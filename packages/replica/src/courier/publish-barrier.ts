@@ -1,7 +1,7 @@
 /**
  * The delivery barrier for publishes. It holds back the reply until the copies have reached their queues, so that the
  * caller's next receive finds them and its next send does not overtake them. It has the time limits of
- * reply-waits.ts, but waits only for the lanes that the publish has used, and never for a full one.
+ * reply-waits.ts, but waits only for the lanes that the publish has used, and never for a full or blocked one.
  *
  * A publish can use a thousand lanes, so a reply looks at one lane at a time and never returns to a finished one.
  *
@@ -39,6 +39,8 @@ interface Wait {
   readonly ticket: Pick<Ticket, "reply">;
   readonly reply: EngineReply;
   readonly topic: number;
+  /** The last entry that had been applied when the reply was ready. */
+  readonly entry: number;
   /** The ids of the lanes that remain. The reply is waiting for the last. */
   readonly lanes: number[];
   /** The copies of the publish have lower outbox numbers. A copy gets a new one when it enters a dead-letter lane. */
@@ -121,12 +123,13 @@ export class PublishBarrier implements LeaderTask {
   /** Sends a reply once its copies have arrived. It waits for all lanes, unless it answers a new publish. */
   reply(ticket: Wait["ticket"], reply: EngineReply, topic: number): void {
     const used = reply.kind === "outcome" ? this.#usedLanes.get(reply.outcome) : undefined;
-    const { transit } = this.#deps.machine();
+    const { transit, appliedIndex: entry } = this.#deps.machine();
     const nowMs = this.#deps.nowMs();
     const wait: Wait = {
       ticket,
       reply,
       topic,
+      entry,
       lanes: [...(used ?? transit.lanesOf(topic)).keys()],
       before: transit.nextNumber(topic),
       deadLetters: [],
@@ -158,31 +161,31 @@ export class PublishBarrier implements LeaderTask {
     return !isAwaited || nowMs >= untilMs;
   }
 
-  #isOver({ topic, lanes, before, deadLetters, untilMs }: Wait, nowMs: number): boolean {
+  #isOver({ topic, entry, lanes, before, deadLetters, untilMs }: Wait, nowMs: number): boolean {
     if (nowMs >= untilMs) return true;
     const { transit } = this.#deps.machine();
     const open = transit.lanesOf(topic);
     for (let id = lanes.at(-1); id !== undefined; id = lanes.at(-1)) {
       const lane = open.get(id);
-      if (lane !== undefined && this.#isAwaited(lane, before, nowMs)) return false;
+      if (lane !== undefined && this.#isAwaited(lane, before, entry, nowMs)) return false;
       lanes.pop();
       const deadLetterLane = open.get(id + 1);
       const tail = deadLetterLane && transit.tail(deadLetterLane);
       if (tail !== undefined && tail.number >= before) deadLetters.push(tail);
     }
     for (let tail = deadLetters.at(-1); tail !== undefined; tail = deadLetters.at(-1)) {
-      if (this.#isAwaited(tail.lane, tail.number + 1, nowMs)) return false;
+      if (this.#isAwaited(tail.lane, tail.number + 1, entry, nowMs)) return false;
       deadLetters.pop();
     }
     return true;
   }
 
-  #isAwaited(lane: LaneTail["lane"], before: number, nowMs: number): boolean {
+  #isAwaited(lane: LaneTail["lane"], before: number, entry: number, nowMs: number): boolean {
     const { transit, topics } = this.#deps.machine();
     const number = transit.headNumber(lane);
     if (number >= before || topics.isLaneFull(lane.source, lane.target)) return false;
     if (this.#deps.courier().arrivals.hasStoredBelow(lane, before)) return false;
     const isStalled = this.#waits.isStalled(lane, number, nowMs);
-    return !isStalled && !this.#deps.courier().isUnreachable(lane.target);
+    return !isStalled && !this.#deps.courier().isUnreachable(lane.target, entry);
   }
 }

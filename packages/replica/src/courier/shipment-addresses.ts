@@ -77,19 +77,27 @@ export class ShipmentAddresses {
       if (message === undefined || offer === "omitted") return undefined;
       if (offer === "queue") return message;
       const target = typeof offer === "number" ? offer : offer.queueId;
-      const failure = this.#failureOf(message);
-      return { ...message, envelope: { ...message.envelope, target, failure } };
+      return { ...message, envelope: { ...message.envelope, target, ...this.#originOf(message) } };
     });
   }
 
-  /** The dead letter of a subscription gets its reason here, because only group 0 has the subscribed queue's name. */
-  #failureOf({ target, envelope }: OutboxMessage): string {
-    const cause = envelope.copy?.cause;
-    if (cause === undefined) return envelope.failure;
+  /**
+   * The dead letter of a subscription gets its reason here, because only group 0 has the subscribed queue's name. In a
+   * managed queue it also gets that queue as its source. Elsewhere a redrive could then bypass the queue's policy.
+   */
+  #originOf({
+    target,
+    envelope,
+  }: OutboxMessage): Pick<OutboxMessage["envelope"], "failure" | "copy"> | undefined {
+    const { copy } = envelope;
+    if (copy?.cause === undefined) return undefined;
     const metadata = this.#deps.node.metadata();
-    if (metadata === undefined || metadata.level < REASONS_LEVEL) return "";
+    if (metadata === undefined || metadata.level < REASONS_LEVEL) return undefined;
     const lane = metadata.subscriptions.lane(target);
-    return lane === undefined ? "" : undeliverableReason(cause, lane.subscription.queue);
+    if (lane === undefined) return undefined;
+    const { queue } = lane.subscription;
+    const source = lane.isManaged ? metadata.findQueue(queue)?.queueId : undefined;
+    return { failure: undeliverableReason(copy.cause, queue), copy: { ...copy, source } };
   }
 
   /** Records that a partition has turned a message away. Returns true if it can go on to a newer one at once. */

@@ -61,6 +61,8 @@ interface LaneRoutes {
   readonly byGroup: Map<GroupId, Partitioning>;
 }
 
+const EXCESS: Undeliverable = { kind: "undeliverable", reason: "full", deadLetters: true };
+
 /** The lanes of the topics in one Raft group, during one period of leadership. */
 export class SubscriptionLanes {
   readonly expected: ExpectedMessages = new ExpectedMessages();
@@ -68,8 +70,6 @@ export class SubscriptionLanes {
   readonly #targets: LaneTargets;
   readonly #read: MetadataRead;
   readonly #fullLanes = new FullLanes();
-  /** The lanes whose queues were found to be full after their subscriptions had been removed. */
-  readonly #abandoned = new WeakSet<Lane>();
   readonly #planned = new Map<GroupId, PlannedShipment>();
   readonly #routes = new WeakMap<Lane, LaneRoutes>();
   #recallsPending = 0;
@@ -99,7 +99,12 @@ export class SubscriptionLanes {
     return target.kind === "queue" ? target.group : undefined;
   }
 
-  /** Recalls undeliverable copies, and returns the lanes that lead to each group that can take a shipment. */
+  /** Whether a lane has been without a queue that accepts its copies at some time after this entry was applied. */
+  isBlocked(laneId: number, entry: number): boolean {
+    return this.#targets.of(laneId).kind === "blocked" && this.#isCovered(entry);
+  }
+
+  /** Recalls undeliverable and excess copies, and returns the lanes that lead to each group that can take a shipment. */
   route(
     waiting: readonly Lane[],
     canShip: (group: GroupId) => boolean,
@@ -114,12 +119,10 @@ export class SubscriptionLanes {
     this.#hasLanes = waiting.length > 0;
     for (const lane of waiting.concat(this.#openingLanes())) {
       const target = this.#targets.of(lane.target);
-      if (target.kind === "pending") continue;
-      const { deadLetters } = target;
       if (target.kind === "undeliverable") undeliverable.set(lane, target);
-      else if (target.isDraining && this.#abandoned.has(lane))
-        undeliverable.set(lane, { kind: "undeliverable", reason: "full", deadLetters });
-      else if (target.partitions === undefined) add(target.group, lane, target);
+      if (target.kind !== "queue") continue;
+      if (target.divertsExcess && this.#excessOf(lane) > 0) undeliverable.set(lane, EXCESS);
+      if (target.partitions === undefined) add(target.group, lane, target);
       else for (const group of destinations.groupsFor(target.partitions)) add(group, lane, target);
     }
     if (undeliverable.size > 0 && this.#recallsPending === 0) this.#recall(undeliverable);
@@ -181,10 +184,8 @@ export class SubscriptionLanes {
   recordResults(group: GroupId, results: Uint8Array): LaneResults {
     const { transfers, topics } = this.#deps.machine();
     const lanes = resultsByLane(transfers, group, results);
-    const planned = this.#planned.get(group);
     this.#planned.delete(group);
     for (const [lane, { departing, isFull }] of lanes) {
-      if (isFull && planned?.targets.get(lane.target)?.isDraining) this.#abandoned.add(lane);
       if (isFull) this.#fullLanes.pause(lane, departing.length, this.#deps.nowMs());
       else if (topics.isLaneFull(lane.source, lane.target)) this.#fullLanes.resume(lane);
     }
@@ -203,11 +204,11 @@ export class SubscriptionLanes {
     return lanes;
   }
 
-  #mustWait(lane: Lane, { predecessors, isDraining }: AcceptingQueue): boolean {
+  #mustWait(lane: Lane, { predecessors }: AcceptingQueue): boolean {
     const { transfers, topics } = this.#deps.machine();
     if (this.#deps.isPaused(lane.target)) return true;
     if (predecessors.some((id) => transfers.lane(lane.source, id) !== undefined)) return true;
-    if (isDraining || !topics.isLaneFull(lane.source, lane.target)) return false;
+    if (!topics.isLaneFull(lane.source, lane.target)) return false;
     return this.#fullLanes.isPaused(lane, this.#deps.nowMs());
   }
 
@@ -265,16 +266,25 @@ export class SubscriptionLanes {
     return this.#read.covers(entry, this.#deps.nowMs());
   }
 
-  /** Proposes one `recall` for each cause. A lane with a shipped copy waits for that copy's result. */
+  #excessOf({ source, target }: Lane): number {
+    return this.#deps.machine().topics.excessOf(source, target);
+  }
+
+  /**
+   * Proposes one `recall` for each cause. An undeliverable lane with a shipped copy waits for that copy's result. A
+   * full lane may always have one, so its excess is taken from behind it.
+   */
   #recall(lanes: ReadonlyMap<Lane, Undeliverable>): void {
     const recalls = new Map<string, Undeliverable & { readonly items: OutboxItem[] }>();
     const share = Math.ceil(SHIPMENT_ITEMS_MAX / lanes.size);
     for (const [lane, cause] of lanes) {
       const key = `${cause.reason} ${cause.deadLetters}`;
       const recall = recalls.get(key) ?? { items: [], ...cause };
-      const end = Math.min(recall.items.length + share, SHIPMENT_ITEMS_MAX);
+      const count = cause === EXCESS ? Math.min(share, this.#excessOf(lane)) : share;
+      const end = Math.min(recall.items.length + count, SHIPMENT_ITEMS_MAX);
       const copy = this.#deps.machine().transfers.cursor(lane);
       while (recall.items.length < end && copy.next()) {
+        if (copy.isShipped && cause === EXCESS) continue;
         if (copy.isShipped || !this.#isCovered(copy.entry)) break;
         recall.items.push({ queue: lane.source, sequence: copy.sequence, target: lane.target });
       }

@@ -93,6 +93,10 @@ publishKeyed                    8        STORAGE_FULL     direct
 discardCopies                   6        admitted         direct
 deliver, copies                 6        STORAGE_FULL     direct
 deliver, copy with a reason     7        STORAGE_FULL     direct
+deliver, copy with a source     10       STORAGE_FULL     direct
+putSubscription, kept           10       admitted         reconciled
+publish, kept                   10       STORAGE_FULL     direct
+publishKeyed, kept              10       STORAGE_FULL     direct
 deliver, notification           6        STORAGE_FULL     direct
 settleShipment, unsuitable      6        admitted         direct
 recall, forbidden               6        admitted         direct

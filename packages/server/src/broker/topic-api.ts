@@ -82,6 +82,8 @@ export interface SubscriptionDescription {
   /** True if the queue gets the bare message, and false if it gets the SNS envelope. */
   readonly isRaw: boolean;
   readonly deadLetterQueue: string | undefined;
+  /** True if a copy that no queue can take waits in the backlog, and false if it is dropped. */
+  readonly keepsCopies: boolean;
   readonly extra: Texts;
   /** The principal that created the subscription, or took it over from a key without rights on the queue. */
   readonly createdBy: string;
@@ -165,6 +167,8 @@ export interface SubscribeOptions extends SubscriptionChanges {
    * SUBSCRIPTION_EXISTS, and a new subscription has the envelope by default.
    */
   readonly ifDifferent: "update" | "fail";
+  /** True for SNS, whose new subscriptions drop undeliverable copies. Any other call makes the subscription keep them. */
+  readonly dropsCopies?: boolean;
   readonly rights?: SubscriberRights;
 }
 

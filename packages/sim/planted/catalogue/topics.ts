@@ -7,6 +7,8 @@ import {
   withDeadLetters,
   withFullDisks,
   withFullLocalQueue,
+  withKeptBacklogs,
+  withKeptCopies,
   withLateShipments,
   withRecreatedTopics,
   withRepartitioning,
@@ -25,6 +27,8 @@ const COPY_LANES = "queue/src/apply/topics/copy-lanes.ts";
 const STORE_COPIES = "queue/src/apply/topics/store-copies.ts";
 const LIMITS = "queue/src/apply/topics/backlog-limits.ts";
 const COURIER = "replica/src/courier/courier.ts";
+const LANE_TARGETS = "replica/src/courier/lane-targets.ts";
+const KEPT = "a native subscription drops no copy";
 const ONCE = "a confirmed publish is stored exactly once in every matching queue";
 const IN_ORDER = "the copies of a FIFO message group arrive in order";
 const NO_DELAY = "a full or unavailable subscriber does not delay the others";
@@ -190,8 +194,8 @@ export const TOPIC_BUGS: readonly PlantedBug[] = [
     promise: "a copy is dropped only if no dead-letter queue can take it",
     patches: [
       {
-        file: "replica/src/courier/lane-targets.ts",
-        find: 'lane.subscription.deadLetterQueue !== ""',
+        file: LANE_TARGETS,
+        find: '!lane.isDeadLetter && deadLetterQueue !== ""',
         replace: "false",
       },
     ],
@@ -200,12 +204,59 @@ export const TOPIC_BUGS: readonly PlantedBug[] = [
     seedsMax: 3,
   },
   {
+    name: "native-subscription-overflows",
+    promise: KEPT,
+    patches: [
+      {
+        file: "queue/src/format/topics/publish-commands.ts",
+        find: 'if (match.copyPolicy === "keep") return MATCH.isKept;',
+        replace: 'if (match.copyPolicy === "keep") return 0;',
+      },
+    ],
+    caughtBy: ["kept-copies"],
+    plan: withKeptBacklogs,
+    seedsMax: 3,
+  },
+  {
+    name: "native-subscription-gives-blocked-copies-up",
+    promise: KEPT,
+    patches: [{ file: LANE_TARGETS, find: "isDraining && isQueueGone ?", replace: "true ?" }],
+    caughtBy: ["kept-copies"],
+    plan: withKeptCopies,
+    seedsMax: 3,
+  },
+  {
+    name: "unsubscribing-drops-the-backlog",
+    promise: KEPT,
+    patches: [
+      {
+        file: LANE_TARGETS,
+        find: "    const { topic, queue, isTrusted, isDeadLetter } = lane;",
+        replace:
+          'if (lane.subscription.isDraining) return { kind: "undeliverable", reason: "full", deadLetters: false };\n    const { topic, queue, isTrusted, isDeadLetter } = lane;',
+      },
+    ],
+    caughtBy: ["kept-copies"],
+    plan: withKeptCopies,
+    seedsMax: 3,
+  },
+  {
+    name: "kept-lane-never-throttles",
+    promise: "the backlog of a native subscription is bounded",
+    patches: [
+      { file: LIMITS, find: "if ((flags & MATCH.isKept) === 0) continue;", replace: "continue;" },
+    ],
+    caughtBy: ["lane-state"],
+    plan: withKeptBacklogs,
+    seedsMax: 3,
+  },
+  {
     name: "full-dead-letter-lane-grows",
     promise: "a dead-letter lane is bounded like the lane to a queue",
     patches: [
       {
         file: COPY_LANES,
-        find: "if (overflows(this.#core, page.queue, lane)) {",
+        find: "if (!isKeptCopy(copy) && overflows(this.#core, page.queue, lane)) {",
         replace: "if (false) {",
       },
     ],

@@ -76,6 +76,7 @@ const UNIFORM_LEVEL = 6;
 const PURGE_CANCELS_LEVEL = 8;
 const MOVES_WAIT_LEVEL = 8;
 const LATER_SEND_LEVEL = 9;
+const KEPT_COPIES_LEVEL = 10;
 
 /** Commands that operate on an existing queue. */
 type QueueCommand = Extract<
@@ -350,6 +351,7 @@ export class Auditor {
     this.rules.purgeCancels = level >= PURGE_CANCELS_LEVEL;
     this.rules.slotsKeepLaterSend = level >= LATER_SEND_LEVEL;
     this.rules.movesWaitForMemory = level >= MOVES_WAIT_LEVEL;
+    this.topics.storesLargeDeadLetters = level >= KEPT_COPIES_LEVEL;
     return true;
   }
 

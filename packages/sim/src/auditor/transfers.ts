@@ -54,13 +54,7 @@ export class Transfers {
         this.#ship(command);
         return;
       case "deliver":
-        if (command.number <= (this.#incoming.get(command.group) ?? 0)) return;
-        this.#incoming.set(command.group, command.number);
-        for (const envelope of command.envelopes) {
-          if (this.#rules.topicIds.has(envelope.target)) this.#topics.publishFollowUp(envelope, at);
-          else this.#store(envelope, at);
-        }
-        for (const copy of command.copies) this.#topics.offer(copy, at);
+        this.#deliver(command, at);
         return;
       case "settle":
         this.#settleShipment(command, at);
@@ -83,6 +77,18 @@ export class Transfers {
       if (!isCopy(each)) this.#settle(each, reason === "lost-body" ? STORED : NO_QUEUE, at);
     }
     divert(waiting.filter(isCopy), reason, deadLetters, at.index);
+  }
+
+  #deliver(command: Extract<TransferCommand, { step: "deliver" }>, at: Moment): void {
+    if (command.number <= (this.#incoming.get(command.group) ?? 0)) return;
+    this.#incoming.set(command.group, command.number);
+    const refusingTopics = new Set<number>();
+    for (const envelope of command.envelopes) {
+      if (this.#rules.topicIds.has(envelope.target))
+        this.#topics.publishFollowUp(envelope, refusingTopics, at);
+      else this.#store(envelope, at);
+    }
+    for (const copy of command.copies) this.#topics.offer(copy, at);
   }
 
   #ship({ group, number, items, runs }: Extract<TransferCommand, { readonly step: "ship" }>): void {
@@ -192,7 +198,9 @@ export class Transfers {
     const isPostponed = result === OMITTED || (result === QUEUE_FULL && !this.#rules.isUniform);
     const keepsWaiting =
       isPostponed && (task === undefined || this.#moves.isRunningOn(message.queue));
-    if (isPurged || keepsWaiting) return;
+    // A topic refuses a follow-up message while the backlog of one of its subscriptions is full.
+    const isRefused = purpose === "follow-up" && RESULTS[result] === "full";
+    if (isPurged || keepsWaiting || isRefused) return;
     if (purpose === "follow-up" || departure.isSurvivor === true) {
       leave(message, "deleted", at);
       this.#rules.touched.add(message.queue);

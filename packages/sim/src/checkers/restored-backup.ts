@@ -23,7 +23,11 @@ import { SHORTAGE_QUEUE_PREFIX } from "../workload/shortage/shortage-plan.ts";
 import { SUBSCRIBER_PREFIX } from "../workload/topics/topic-plan.ts";
 import type { Checker, Violation } from "./checker.ts";
 import type { ObservedGroups } from "./observed-groups.ts";
-import { liftMaximumLengths, RestoredCopies } from "./topics/restored-copies.ts";
+import {
+  discardBlockedCopies,
+  liftMaximumLengths,
+  RestoredCopies,
+} from "./topics/restored-copies.ts";
 import { ViolationList } from "./violation-list.ts";
 
 const NODE_COUNTS = [1, 3, 3, 4, 5];
@@ -177,6 +181,7 @@ function settle(cluster: SimCluster): string | undefined {
     if (exit !== undefined) return `node ${exit.node} exited: ${exit.reason}`;
     cancelRemovals(cluster, ids);
     liftMaximumLengths(cluster, ids);
+    discardBlockedCopies(cluster);
     why = whyUnsettled(cluster);
     const isMoving = leadingMachines(cluster).some(({ transfers }) => !transfers.isIdle);
     if (isMoving) why ??= "messages stay in an outbox";

@@ -102,11 +102,12 @@ describe("an undeliverable copy", () => {
       cluster.subscribe(`missing-${queue}`, { deadLetterQueue: queue });
     const text = "a".repeat(2_000);
     expect(cluster.durationOf(() => cluster.publish([text]))).toBeLessThan(50);
-    expect(cluster.counts).toMatchObject({ delivered: 0, deadLettered: 2, dropped: 4 });
+    expect(cluster.counts).toMatchObject({ delivered: 0, deadLettered: 3, dropped: 3 });
     expect([dead, ...refusing].map((queue) => cluster.drain(queue))).toEqual([
       [text, text],
       [],
-      [],
+      // A dead letter may exceed the size limit of its queue.
+      [text],
     ]);
   });
 
@@ -150,7 +151,7 @@ describe("a full subscriber", () => {
     expect(received).toEqual(texts);
   });
 
-  test("that unsubscribes gets the copies for which it has room, and the rest are dead-lettered", () => {
+  test("that unsubscribes still gets all its waiting copies", () => {
     const cluster = new TopicCluster();
     const full = cluster.create("full", { jobs: { maxMessages: 2 } });
     const dead = cluster.create("dead");
@@ -158,8 +159,15 @@ describe("a full subscriber", () => {
     cluster.publish(numbered(6));
     cluster.drain(full);
     cluster.unsubscribe("full");
-    cluster.until(() => cluster.topic.draining.length === 0);
-    expect([cluster.drain(full), cluster.drain(dead)]).toEqual([numbered(2, 2), numbered(2, 4)]);
+    const received: string[] = [];
+    while (cluster.topic.draining.length > 0 && received.length < 4) {
+      cluster.pass(4_000);
+      received.push(...cluster.drain(full));
+    }
+    expect([received.concat(cluster.drain(full)), cluster.drain(dead)]).toEqual([
+      numbered(4, 2),
+      [],
+    ]);
   });
 });
 

@@ -14,7 +14,7 @@ export function addTopicUnsubscribe(parent: Command, context: CliContext): void 
     .command("unsubscribe")
     .summary("stop delivering a topic's messages to a queue")
     .description(
-      "Ends a subscription, if it exists. Its backlog is still delivered, unless the queue is full.",
+      "Ends a subscription, if it exists. Its backlog is still delivered, unless the queue has been deleted.",
     )
     .argument("<topic>", "topic name")
     .argument("<queue>", "queue name");
@@ -78,7 +78,7 @@ export function addTopicDelete(parent: Command, context: CliContext): void {
     .command("delete")
     .summary("delete a topic and its subscriptions")
     .description(
-      "Deletes a topic and its subscriptions. The queues keep their messages, and still get their backlogs unless they are full.",
+      "Deletes a topic and its subscriptions. The queues keep their messages, and still get their backlogs.",
     )
     .argument("<topic>", "topic name");
   addClusterOptions(addYesOption(command), [

@@ -46,10 +46,7 @@ export function addTopicSubscribe(parent: Command, context: CliContext): void {
     .option("--filter <json>", "deliver only the messages that match this SNS filter policy")
     .option("--filter-file <path>", "read the filter from a file; - reads standard input")
     .addOption(scope.choices(["body", "attributes"]).default("body"))
-    .option(
-      "--dead-letter-queue <queue>",
-      "keep undeliverable copies there instead of dropping them",
-    )
+    .option("--dead-letter-queue <queue>", "send undeliverable copies there")
     .option("--envelope", "wrap each message in the JSON envelope of SNS");
   addClusterOptions(command, [
     "kqueuey topic subscribe orders billing",

@@ -96,7 +96,7 @@ function Fields({ edited }: Pick<SubscribeDialogProps, "edited">): ReactNode {
       </Field>
       <Field
         label="Dead-letter queue"
-        hint="Without one, the copies that cannot be delivered are dropped."
+        hint="Without one, a copy that cannot be delivered becomes a dead letter of the queue, or waits."
       >
         <QueueInput name="dead-letter-queue" defaultValue={edited?.deadLetterQueue} />
       </Field>

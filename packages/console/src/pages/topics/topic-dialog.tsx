@@ -39,7 +39,7 @@ export function TopicDialog({ action, ...props }: TopicDialogProps): ReactNode {
           isOpen
           onClose={onClose}
           title={`Unsubscribe ${action.queue}`}
-          text="The queue gets no new messages from this topic. Its backlog is still delivered, unless the queue is full."
+          text="The queue gets no new messages from this topic. Its backlog is still delivered, unless the queue has been deleted."
           action="Unsubscribe"
           onConfirm={async (): Promise<undefined> => {
             await topicApi.unsubscribe({ topic, queue: action.queue });

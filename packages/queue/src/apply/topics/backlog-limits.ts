@@ -3,18 +3,31 @@
  * has chosen a maximum length and must not stop the topic. Any other lane refuses publishes at its limit, so that an
  * outage loses no confirmed message.
  *
+ * The lanes of a subscription that keeps its copies never overflow, and refuse publishes even if they are full. The
+ * courier moves the *excess* of such a lane to a dead-letter queue, if there is one, long before it comes to that.
+ *
  * The copies of all lanes share the topic's pages, so one lane that waits can keep a whole page for each of its copies.
  * A Raft group is therefore limited by an estimate of its memory, which depends only on replicated state.
  */
+import {
+  flagsAt,
+  type LocatedPublish,
+  MATCH,
+  MATCH_BYTES,
+  subscriptionAt,
+} from "../../format/topics/publish-commands.ts";
 import type { Core } from "../../state/core.ts";
 import type { QueueState } from "../../state/queue.ts";
 import type { BacklogMemory } from "../../state/topics/topic-state.ts";
+import type { OutboxLane } from "../../state/transfers/outbox-lane.ts";
 
 /** The stored attribute with which tests replace `fullCopies`, `laneCopies` and `memoryBytes`, as in "5,20". */
 const LIMITS_ATTRIBUTE = "kqueuey.backlogLimits";
 const MIB = 1024 * 1024;
 const FULL_BODY_BYTES_MAX = 256 * MIB;
 const BODY_BYTES_MAX = 1024 * MIB;
+/** While the lanes of a Raft group use this much memory, all follow-up messages wait in their sources. */
+const FOLLOW_UP_MEMORY_BYTES_MAX = 256 * MIB;
 /** A lane with fewer copies is still served while its Raft group is at the memory limit. */
 const SHORT_LANE_COPIES = 1_000;
 /** Upper estimates for 64-bit V8. A page keeps up to eight rows per copy, and at most 512. */
@@ -22,7 +35,7 @@ const BYTES = { page: 2_500, row: 48, laneElement: 16, messageGroup: 100 } as co
 const ROWS = { perCopy: 8, perPage: 512 } as const;
 
 /** The limits that apply to a topic. */
-export interface BacklogLimits {
+interface BacklogLimits {
   readonly fullCopies: number;
   readonly laneCopies: number;
   /** Full lanes may use half of this, or five eighths if short. Other short lanes may exceed it by a quarter. */
@@ -36,7 +49,7 @@ const DEFAULTS: BacklogLimits = {
 };
 
 /** Returns the limits of a topic. */
-export function limitsOf(queue: QueueState): BacklogLimits {
+function limitsOf(queue: QueueState): BacklogLimits {
   const numbers = queue.extra.get(LIMITS_ATTRIBUTE)?.split(",").map(Number);
   if (numbers === undefined) return DEFAULTS;
   const lowered = (at: number, most: number): number => Math.min(numbers[at] || most, most);
@@ -49,29 +62,68 @@ export function limitsOf(queue: QueueState): BacklogLimits {
 
 /** Whether a lane is full and takes no more copies. The leader caps a topic if a node lacks the memory for them. */
 export function overflows(core: Core, queue: QueueState, id: number): boolean {
-  const full = queue.topic?.fullLanes;
-  const lane = full?.size !== 0 && full?.has(id) === true ? queue.lanes?.get(id) : undefined;
+  const lane = fullLane(queue, id);
   if (lane === undefined) return false;
-  const { fullCopies, memoryBytes } = limitsOf(queue);
+  const { fullCopies } = limitsOf(queue);
   if (lane.length >= fullCopies || lane.copyBytes >= FULL_BODY_BYTES_MAX) return true;
+  return lacksMemory(core, queue, lane);
+}
+
+/** Returns by how many copies a full lane exceeds the limits at which it would overflow. */
+export function excessOf(core: Core, queue: QueueState, id: number): number {
+  const lane = fullLane(queue, id);
+  if (lane === undefined) return 0;
+  if (lacksMemory(core, queue, lane)) return lane.length;
+  const fitting = Math.ceil((lane.length * FULL_BODY_BYTES_MAX) / Math.max(1, lane.copyBytes));
+  return Math.max(0, lane.length - Math.min(limitsOf(queue).fullCopies, fitting));
+}
+
+function fullLane(queue: QueueState, id: number): OutboxLane | undefined {
+  const full = queue.topic?.fullLanes;
+  return full?.size !== 0 && full?.has(id) === true ? queue.lanes?.get(id) : undefined;
+}
+
+function lacksMemory(core: Core, queue: QueueState, lane: OutboxLane): boolean {
+  const { memoryBytes } = limitsOf(queue);
   // A queue that is full for a moment must not lose copies because of the long backlogs of other topics.
   const part = lane.length < SHORT_LANE_COPIES ? 5 / 8 : 1 / 2;
   return queue.isCapped || core.backlogMemory.full >= groupCapacity(core, memoryBytes) * part;
 }
 
-/** Whether a lane makes the topic refuse the publishes that match its subscription. */
-export function refusesPublishes(
-  core: Core,
-  queue: QueueState,
-  id: number,
-  { laneCopies, memoryBytes }: BacklogLimits,
-): boolean {
+/** Whether a subscription with these `MATCH` flags makes the topic refuse the publishes that match it. */
+function refusesPublishes(core: Core, queue: QueueState, id: number, flags: number): boolean {
+  const { laneCopies, memoryBytes } = limitsOf(queue);
   const capacity = groupCapacity(core, memoryBytes);
   if (core.backlogMemory.all >= capacity * 1.25) return true;
-  const lane = queue.lanes?.get(id);
-  if (lane === undefined || queue.topic?.fullLanes.has(id) === true) return false;
-  if (lane.length >= laneCopies || lane.copyBytes >= BODY_BYTES_MAX) return true;
-  return lane.length >= SHORT_LANE_COPIES && core.backlogMemory.all >= capacity;
+  for (let laneId = id; laneId <= id + 1; laneId++) {
+    const lane = queue.lanes?.get(laneId);
+    if (lane === undefined) continue;
+    if (fullLane(queue, laneId) !== undefined) {
+      if ((flags & MATCH.isKept) === 0) continue;
+      if (lacksMemory(core, queue, lane)) return true;
+    }
+    if (lane.length >= laneCopies || lane.copyBytes >= BODY_BYTES_MAX) return true;
+    if (lane.length >= SHORT_LANE_COPIES && core.backlogMemory.all >= capacity) return true;
+  }
+  return false;
+}
+
+/**
+ * Whether a subscription that a message matches refuses it. A follow-up message has been confirmed already, and is
+ * refused only by the subscriptions that keep their copies.
+ */
+export function refusesMessage(
+  core: Core,
+  queue: QueueState,
+  { matches }: Pick<LocatedPublish, "matches">,
+  isFollowUp: boolean,
+): boolean {
+  for (let at = 0; at < matches.length; at += MATCH_BYTES) {
+    const flags = flagsAt(matches, at);
+    if (isFollowUp && (flags & MATCH.isKept) === 0) continue;
+    if (refusesPublishes(core, queue, subscriptionAt(matches, at), flags)) return true;
+  }
+  return isFollowUp && core.backlogMemory.all >= FOLLOW_UP_MEMORY_BYTES_MAX;
 }
 
 /** The memory budget of the nodes replaces the default capacity of a Raft group. */
@@ -79,10 +131,10 @@ function groupCapacity({ rules }: Core, memoryBytes: number): number {
   return rules.hasNodeBudget && memoryBytes === DEFAULTS.memoryBytes ? Infinity : memoryBytes;
 }
 
-/** Whether `refusesPublishes` holds for any lane of a topic. The id 0 stands for the lanes that are empty. */
-export function refusesAnyPublish(core: Core, queue: QueueState, limits: BacklogLimits): boolean {
+/** Whether any lane of a topic may refuse a publish. The id 0 stands for the lanes that are empty. */
+export function mayRefusePublishes(core: Core, queue: QueueState): boolean {
   const ids = [0, ...(queue.lanes?.keys() ?? [])];
-  return ids.some((id) => refusesPublishes(core, queue, id, limits));
+  return ids.some((id) => refusesPublishes(core, queue, id, MATCH.isKept));
 }
 
 /** Updates the Raft group's total after the lanes of a topic have changed. It does nothing for any other queue. */
@@ -108,11 +160,4 @@ export function estimateBacklogMemory(queue: QueueState): BacklogMemory {
   let fullCopies = 0;
   for (const id of queue.topic?.fullLanes ?? []) fullCopies += queue.lanes?.get(id)?.length ?? 0;
   return { all, full: Math.floor((all * fullCopies) / copies) };
-}
-
-const FOLLOW_UP_MEMORY_BYTES_MAX = 256 * 1024 * 1024;
-
-/** Whether the lanes of the Raft group use so much memory that follow-up messages must wait in their sources. */
-export function refusesFollowUps(core: Core): boolean {
-  return core.backlogMemory.all >= FOLLOW_UP_MEMORY_BYTES_MAX;
 }

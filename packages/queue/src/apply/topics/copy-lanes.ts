@@ -14,7 +14,7 @@ import type { Located } from "../../state/message-location.ts";
 import { isShipped, messagesOf, setShipped } from "../../state/outbox-messages.ts";
 import type { QueueState } from "../../state/queue.ts";
 import { countFlow } from "../../state/statistics/flow-tally.ts";
-import { causeOf, subscriptionOf, withCause } from "../../state/topics/copy-tag.ts";
+import { causeOf, isKeptCopy, subscriptionOf, withCause } from "../../state/topics/copy-tag.ts";
 import type { CopyTotals, TopicState } from "../../state/topics/topic-state.ts";
 import type { OutboxLane } from "../../state/transfers/outbox-lane.ts";
 import { type Call, finish, reject } from "../call.ts";
@@ -128,7 +128,7 @@ export class CopyDepartures {
   #deadLetter(copy: Located, cause: UndeliverableCause): void {
     const { page, position } = copy;
     const lane = subscriptionOf(copy) + 1;
-    if (overflows(this.#core, page.queue, lane)) {
+    if (!isKeptCopy(copy) && overflows(this.#core, page.queue, lane)) {
       this.#delete(copy, false, cause);
       return;
     }

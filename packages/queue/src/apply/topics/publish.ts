@@ -33,11 +33,9 @@ import { MOVED_SEQUENCE, turnsMessageAway } from "../partitions/sealed.ts";
 import { completeSend } from "../sends/send-fifo.ts";
 import { exceedsHardLimits, findDuplicate, findOriginalId } from "../sends/store-message.ts";
 import {
-  limitsOf,
+  mayRefusePublishes,
   overflows,
-  refusesAnyPublish,
-  refusesFollowUps,
-  refusesPublishes,
+  refusesMessage,
   updateBacklogMemory,
 } from "./backlog-limits.ts";
 import { addressedTopic, countEnd, topicOf } from "./copy-lanes.ts";
@@ -94,22 +92,16 @@ function exceedsBacklog(
 ): boolean {
   const isFollowUp =
     queue.fifo === undefined && messages[0]?.options.deduplicationKey !== undefined;
-  if (isFollowUp) return refusesFollowUps(core);
-  const limits = limitsOf(queue);
+  if (isFollowUp) return messages.some((message) => refusesMessage(core, queue, message, true));
   // A batch usually has many more copies than the topic has lanes.
   const hasFewLanes = (queue.lanes?.size ?? 0) < countMatches(messages);
-  if (hasFewLanes && !refusesAnyPublish(core, queue, limits)) return false;
-  return messages.some(({ matches, options }) => {
-    for (let at = 0; at < matches.length; at += MATCH_BYTES) {
-      const id = subscriptionAt(matches, at);
-      const isRefused =
-        refusesPublishes(core, queue, id, limits) || refusesPublishes(core, queue, id + 1, limits);
-      if (!isRefused) continue;
-      const isDuplicate = findDuplicate(core, queue, options) !== undefined;
-      return !isDuplicate && !turnsMessageAway(core, queue, options);
-    }
-    return false;
-  });
+  if (hasFewLanes && !mayRefusePublishes(core, queue)) return false;
+  return messages.some(
+    (message) =>
+      refusesMessage(core, queue, message, false) &&
+      findDuplicate(core, queue, message.options) === undefined &&
+      !turnsMessageAway(core, queue, message.options),
+  );
 }
 
 /**
@@ -179,7 +171,8 @@ function addCopies(core: Core, queue: QueueState, message: LocatedPublish, seque
       countEnd(core, queue, { subscription, isStored: false, cause: "full" });
       continue;
     }
-    const tag = copyTag(queue.nextSequence - sequence, (flags & MATCH.hasEnvelope) !== 0);
+    const hasEnvelope = (flags & MATCH.hasEnvelope) !== 0;
+    const tag = copyTag(queue.nextSequence - sequence, hasEnvelope, (flags & MATCH.isKept) !== 0);
     const page = openPage(core, queue, queue.nextSequence - sequence, second);
     const position = appendMessage(core, page, body);
     references.add(body.entry, 1);
@@ -192,7 +185,7 @@ function addCopies(core: Core, queue: QueueState, message: LocatedPublish, seque
 
 /** Returns the lane for a new copy, or undefined if the copy must be dropped. */
 function laneFor(core: Core, queue: QueueState, id: number, flags: number): number | undefined {
-  if (!overflows(core, queue, id)) return id;
+  if ((flags & MATCH.isKept) !== 0 || !overflows(core, queue, id)) return id;
   const canDeadLetter = (flags & MATCH.hasDeadLetterQueue) !== 0 && !overflows(core, queue, id + 1);
   return canDeadLetter ? id + 1 : undefined;
 }

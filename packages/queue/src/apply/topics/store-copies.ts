@@ -72,7 +72,9 @@ function decide(
   const bytesMax = queue.attributes.maximumMessageBytes;
   // The default limit cannot be raised. If it counted the envelope, no queue could store some confirmed messages.
   const countsEnvelope = !isRaw && bytesMax < DEFAULT_ATTRIBUTES.maximumMessageBytes;
-  if ((countsEnvelope ? size.envelopeBytes : size.rawBytes) > bytesMax) return DELIVERY.unsuitable;
+  const isTooLarge = (countsEnvelope ? size.envelopeBytes : size.rawBytes) > bytesMax;
+  // A dead letter has nowhere else to go.
+  if (isTooLarge && !(row.isDeadLetter && core.rules.keepsCopies)) return DELIVERY.unsuitable;
   if (isRaw && size.hasTooManyAttributes && !row.isDeadLetter) return DELIVERY.unsuitable;
   if ((queue.fifo?.groups.count ?? 0) >= FIFO_GROUPS_MAX) return DELIVERY.full;
   // The leader's check of memory sees only sends. The copies wait in their topic, which then refuses publishes.
@@ -98,7 +100,7 @@ function store(core: Core, queue: QueueState, row: CopyRow, published: Measured)
   page.setOrigin(position, {
     queue: message.topic,
     sequence: message.sequence + row.distance,
-    source: 0,
+    source: row.source,
     enqueuedSecond,
     countOnArrival: 0,
   });

@@ -36,9 +36,10 @@ export function applyDeliver(core: Core, call: Call): void {
   let last = core.transfers.incoming.get(group);
   if (last === undefined || number > last.number) {
     const occupants: Original[] = [];
+    const refusingTopics = new Set<QueueState>();
     const results = new Uint8Array(
       messages.map((message, position) => {
-        const result = store(core, call, message);
+        const result = store(core, call, message, refusingTopics);
         if (typeof result === "number") return result;
         occupants.push({ position, ...result });
         return DELIVERY.stored;
@@ -78,6 +79,7 @@ function store(
   core: Core,
   { index: entry, data }: Call,
   message: LocatedMessage | undefined,
+  refusingTopics: Set<QueueState>,
 ): number | StoredMessage {
   if (message === undefined) return DELIVERY.omitted;
   const { envelope, offset, length } = message;
@@ -96,7 +98,7 @@ function store(
   const isStarved = core.rules.feedsCappedQueues && 2 * queue.outbox > queue.stored;
   if (followUp !== undefined && exceedsHardLimits(queue, [followUp], isStarved))
     return DELIVERY.full;
-  if (queue.topic !== undefined) return publishFollowUp(core, queue, message);
+  if (queue.topic !== undefined) return publishFollowUp(core, queue, message, refusingTopics);
   const isOfMoveTask = envelope.sourceQueue === 0 && !envelope.isRetry && followUp === undefined;
   if (isOfMoveTask && core.roomIn(queue) <= 0) return DELIVERY.queueFull;
   if (envelope.sourceQueue === 0 && collidesInSlot(core, queue, envelope))

@@ -25,6 +25,7 @@ import { jobAttributesLevel } from "../queues/job-attributes.ts";
 import { isTopicName } from "../queues/topic-names.ts";
 import { readStoreRuns } from "../schedules/run-commands.ts";
 import { definitionOf, readPutSchedule } from "../schedules/schedule-commands.ts";
+import { hasKeptMatch } from "../topics/publish-commands.ts";
 import { isKeyedFollowUp } from "../transfers/keyed-follow-up.ts";
 import {
   DELIVERY,
@@ -190,10 +191,12 @@ export function raiseLevelVersion(command: Uint8Array, fields: number): number {
 /**
  * A `deliver` needs version 6 if a message uses job control, version 7 for a moved slot or as a `complete` does, and
  * version 8 if a copy has a failure reason. A moved slot needs version 9 if it has an order or changes its queue,
- * and so does a unique message.
+ * and so does a unique message. The sources of dead letters and the matches that keep their copies need version 11.
  */
 export function deliverVersion(command: Uint8Array, fields: number): number {
   const { messages, copies } = readDeliver(new ByteReader(command, fields));
+  if (copies?.sources !== undefined) return 11;
+  if (messages.some((each) => each?.publish !== undefined && hasKeptMatch(each.publish))) return 11;
   for (const message of messages) {
     const job = message?.envelope.job;
     if (job?.isUnique || job?.followUp?.options.isUnique) return 9;

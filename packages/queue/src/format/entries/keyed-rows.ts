@@ -1,13 +1,13 @@
 /** The part of the command table for keyed batches, whose columns are derived from those of their parts. */
 
 import { ByteReader } from "@kqueuey/base";
-import { COMMAND } from "../commands/command.ts";
-import { walkKeyedBatch } from "../commands/keyed-batch.ts";
+import { COMMAND, fieldsOffset } from "../commands/command.ts";
+import { partsOf, walkKeyedBatch } from "../commands/keyed-batch.ts";
 import { PUBLISH_COPIES_MAX } from "../limits.ts";
 import { countMatches, readPublish } from "../topics/publish-commands.ts";
 import type { CommandRow, CommandRows } from "./command-row.ts";
 import { MESSAGE_ROWS } from "./message-rows.ts";
-import { TOPIC_ROWS } from "./topic-rows.ts";
+import { publishVersion, TOPIC_ROWS } from "./topic-rows.ts";
 
 /** See command-table.ts for the rules that every row must follow. */
 export const KEYED_ROWS: CommandRows<"sendKeyed" | "publishKeyed"> = {
@@ -16,10 +16,14 @@ export const KEYED_ROWS: CommandRows<"sendKeyed" | "publishKeyed"> = {
     [COMMAND.sendGrouped]: MESSAGE_ROWS.sendGrouped,
     [COMMAND.sendJobs]: MESSAGE_ROWS.sendJobs,
   }),
-  publishKeyed: rowOf({ [COMMAND.publish]: TOPIC_ROWS.publish }),
+  publishKeyed: {
+    ...rowOf({ [COMMAND.publish]: TOPIC_ROWS.publish }),
+    version: (command) =>
+      Math.max(9, ...partsOf(command).map((part) => publishVersion(part, fieldsOffset(part)))),
+  },
 };
 
-/** `parts` has the rows of the permitted parts by kind byte. None of their forms may need a later entry version. */
+/** `parts` has the rows of the permitted parts by kind byte. The row's version must cover all their forms. */
 function rowOf(parts: Readonly<Record<number, CommandRow>>): CommandRow {
   const walk = (reader: ByteReader): number => {
     let copies = 0;

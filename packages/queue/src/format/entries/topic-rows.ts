@@ -1,8 +1,14 @@
 /** The part of the command table for the commands that manage subscriptions and publish to topics. */
 
+import { ByteReader } from "@kqueuey/base";
 import { ENTRY_OPERATIONS_MAX } from "../limits.ts";
 import { COUNTER_ROWS } from "../topics/count-archive.ts";
-import { readDiscardCopies, walkPublish } from "../topics/publish-commands.ts";
+import {
+  hasKeptMatch,
+  readDiscardCopies,
+  readPublish,
+  walkPublish,
+} from "../topics/publish-commands.ts";
 import { SUBSCRIPTION_LIMITS } from "../topics/subscription.ts";
 import { readForgetSubscriptions, readPutSubscription } from "../topics/subscription-commands.ts";
 import { PUBLISHED_BODIES } from "./command-bodies.ts";
@@ -21,7 +27,7 @@ export const TOPIC_ROWS: CommandRows<
   | "discardCopies"
 > = {
   putSubscription: {
-    version: 7,
+    version: putSubscriptionVersion,
     target: "catalogue",
     walk: one(readPutSubscription),
     bodies: "none",
@@ -58,7 +64,7 @@ export const TOPIC_ROWS: CommandRows<
   },
 
   publish: {
-    version: 7,
+    version: publishVersion,
     target: "queue",
     walk: (reader) => walkPublish(reader, false),
     bodies: PUBLISHED_BODIES,
@@ -66,7 +72,7 @@ export const TOPIC_ROWS: CommandRows<
     partitionBy: "route",
   },
   publishFifo: {
-    version: 7,
+    version: publishVersion,
     target: "queue",
     walk: (reader) => walkPublish(reader, true),
     bodies: PUBLISHED_BODIES,
@@ -82,3 +88,14 @@ export const TOPIC_ROWS: CommandRows<
     replay: "done",
   },
 };
+
+/** A `putSubscription` needs version 11 if the subscription keeps its copies. */
+function putSubscriptionVersion(command: Uint8Array, fields: number): number {
+  const { settings } = readPutSubscription(new ByteReader(command, fields));
+  return settings?.copyPolicy === "keep" ? 11 : 7;
+}
+
+/** A publish needs version 11 if it matches a subscription that keeps its copies. */
+export function publishVersion(command: Uint8Array, fields: number): number {
+  return readPublish(new ByteReader(command, fields)).some(hasKeptMatch) ? 11 : 7;
+}

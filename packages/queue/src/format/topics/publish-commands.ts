@@ -10,7 +10,7 @@
  * Each message repeats the version, so that a publish can be divided among partitions like a send.
  *
  * On a standard topic, the deduplication key of a message is the request id of a `publish` with only that message. If
- * the options repeat the key, the message is a follow-up message, to which the backlog limits do not apply.
+ * the options repeat the key, the message is a follow-up message, which has other backlog limits.
  */
 import type { ByteReader, ByteWriter, Crc32 } from "@kqueuey/base";
 import { COMMAND, type QueueCommand } from "../commands/command.ts";
@@ -20,15 +20,18 @@ import { ID_END } from "../ids.ts";
 import { COMMAND_OPERATIONS_MAX, ENTRY_OPERATIONS_MAX, PUBLISH_COPIES_MAX } from "../limits.ts";
 import { type BodyRecord, encodeBodyRecord, walkBodyRecord } from "../messages/body-record.ts";
 import { decodeOptions, encodeOptions, KEYS_MASK } from "../messages/message-options.ts";
-import type { Subscription } from "./subscription.ts";
+import { type Subscription, usesManagedQueue } from "./subscription.ts";
 
 /** The size of one encoded match. */
 export const MATCH_BYTES = 7;
-/** The flags of a match. */
-export const MATCH = { hasEnvelope: 1, hasDeadLetterQueue: 2 } as const;
+/** The flags of a match. `isKept` needs feature level 10, and excludes `hasDeadLetterQueue`. */
+export const MATCH = { hasEnvelope: 1, hasDeadLetterQueue: 2, isKept: 4 } as const;
 
 /** What a publish says about a subscription that a message matches. */
-export type MatchedSubscription = Pick<Subscription, "id" | "isRaw" | "deadLetterQueue">;
+export type MatchedSubscription = Pick<
+  Subscription,
+  "id" | "isRaw" | "deadLetterQueue" | "copyPolicy"
+>;
 
 /** Publishes 1 to 1,000 messages, which together have at most 10,000 matches. */
 export interface PublishCommand extends QueueCommand {
@@ -79,12 +82,23 @@ export function encodePublish(writer: ByteWriter, command: PublishCommand, crc32
 /** Appends a list of matches. */
 export function writeMatches(writer: ByteWriter, matches: readonly MatchedSubscription[]): void {
   writer.u16(matches.length);
-  for (const { id, isRaw, deadLetterQueue } of matches) {
-    writer.u48(id);
-    writer.u8(
-      (isRaw ? 0 : MATCH.hasEnvelope) | (deadLetterQueue === "" ? 0 : MATCH.hasDeadLetterQueue),
-    );
+  for (const match of matches) {
+    writer.u48(match.id);
+    writer.u8((match.isRaw ? 0 : MATCH.hasEnvelope) | overflowFlagOf(match));
   }
+}
+
+/** Only the courier knows whether a managed queue exists, so it gets the overflow of each subscription that may use one. */
+function overflowFlagOf(match: MatchedSubscription): number {
+  if (match.copyPolicy === "keep") return MATCH.isKept;
+  return match.deadLetterQueue !== "" || usesManagedQueue(match) ? MATCH.hasDeadLetterQueue : 0;
+}
+
+/** Whether any of these encoded matches is for a subscription that keeps its copies. */
+export function hasKeptMatch({ matches }: Pick<LocatedPublish, "matches">): boolean {
+  for (let at = 0; at < matches.length; at += MATCH_BYTES)
+    if ((flagsAt(matches, at) & MATCH.isKept) !== 0) return true;
+  return false;
 }
 
 /** Validates a publish and returns its operations. A large one counts as many as an entry holds, and so has its own. */
@@ -123,7 +137,7 @@ export function readMatches(reader: ByteReader): Uint8Array {
   const matches = reader.raw(reader.u16() * MATCH_BYTES);
   for (let at = 0, least = 1; at < matches.length; at += MATCH_BYTES) {
     const id = subscriptionAt(matches, at);
-    const hasUnknownFlag = flagsAt(matches, at) > MATCH.hasEnvelope + MATCH.hasDeadLetterQueue;
+    const hasUnknownFlag = flagsAt(matches, at) > MATCH.hasEnvelope + MATCH.isKept;
     if (id < least || id >= ID_END - 1 || hasUnknownFlag) reader.fail();
     // The next id belongs to the subscription's dead-letter lane.
     least = id + 2;

@@ -39,6 +39,12 @@ export const SUBSCRIPTION_LIMITS = {
   overheadBytes: 256,
 } as const;
 
+/**
+ * What happens to a copy that neither its queue nor a dead-letter queue can take. With "keep" it waits, and with "drop"
+ * it is dropped, as in Amazon SNS.
+ */
+type CopyPolicy = "keep" | "drop";
+
 /** The part of a subscription that a command sets. */
 export interface SubscriptionSettings {
   /** The name of the subscribed queue, which need not exist. */
@@ -48,7 +54,7 @@ export interface SubscriptionSettings {
   readonly filterScope: "attributes" | "body";
   /** False if the queue gets each message in the SNS envelope. */
   readonly isRaw: boolean;
-  /** The name of the queue that gets undeliverable copies, or "" if they are dropped. */
+  /** The name of the queue that gets undeliverable copies, or "" if the subscription names none. */
   readonly deadLetterQueue: string;
   /** Whether the access key that named the queue could send to it then. Otherwise its policy must allow the topic. */
   readonly isQueueTrusted: boolean;
@@ -56,6 +62,11 @@ export interface SubscriptionSettings {
   readonly isDeadLetterTrusted: boolean;
   readonly createdBy: string;
   readonly extra: Texts;
+  /**
+   * "keep" needs feature level 10. A subscription without a policy drops copies too, but only those that the managed
+   * dead-letter queue of its queue cannot take.
+   */
+  readonly copyPolicy?: CopyPolicy | undefined;
 }
 
 /** A subscription at one moment. A change replaces the whole object. */
@@ -71,8 +82,12 @@ export interface Subscription extends SubscriptionSettings {
   readonly isDraining: boolean;
 }
 
+type Stored<T> = Omit<T, "copyPolicy">;
+
 const FLAG = oneOf([false, true]);
-const SETTINGS_FIELDS: FieldCodecs<SubscriptionSettings> = {
+/** The policy is stored among the extra attributes, which earlier releases preserve without reading them. */
+const POLICY_ATTRIBUTE = "kqueuey.copyPolicy";
+const SETTINGS_FIELDS: FieldCodecs<Stored<SubscriptionSettings>> = {
   queue: boundedText(1, NAME_BYTES_MAX),
   filter: boundedText(0, SUBSCRIPTION_LIMITS.filterBytes),
   filterScope: oneOf(["attributes", "body"]),
@@ -85,17 +100,47 @@ const SETTINGS_FIELDS: FieldCodecs<SubscriptionSettings> = {
 };
 
 /** The settings in a `putSubscription`. */
-export const SUBSCRIPTION_SETTINGS: Codec<SubscriptionSettings> = struct(SETTINGS_FIELDS);
+export const SUBSCRIPTION_SETTINGS: Codec<SubscriptionSettings> = mapped(
+  struct(SETTINGS_FIELDS),
+  withPolicy,
+  toStored<SubscriptionSettings>,
+);
 
 /** A subscription in its checkpoint unit. */
-export const SUBSCRIPTION: Codec<Subscription> = struct<Subscription>({
-  id: nonZero(u48, queueId),
-  topicId: nonZero(u48, queueId),
-  createdAtMs: u48,
-  version: nonZero(u48, Number),
-  isDraining: FLAG,
-  ...SETTINGS_FIELDS,
-});
+export const SUBSCRIPTION: Codec<Subscription> = mapped(
+  struct<Stored<Subscription>>({
+    id: nonZero(u48, queueId),
+    topicId: nonZero(u48, queueId),
+    createdAtMs: u48,
+    version: nonZero(u48, Number),
+    isDraining: FLAG,
+    ...SETTINGS_FIELDS,
+  }),
+  withPolicy,
+  toStored<Subscription>,
+);
+
+/** Whether the subscription's undeliverable copies go to the managed dead-letter queue of its queue, if that exists. */
+export function usesManagedQueue({
+  deadLetterQueue,
+  copyPolicy,
+}: Pick<SubscriptionSettings, "deadLetterQueue" | "copyPolicy">): boolean {
+  return deadLetterQueue === "" && copyPolicy !== "drop";
+}
+
+function withPolicy<T extends Pick<SubscriptionSettings, "extra" | "copyPolicy">>(stored: T): T {
+  const copyPolicy = stored.extra.get(POLICY_ATTRIBUTE);
+  if (copyPolicy !== "keep" && copyPolicy !== "drop") return stored;
+  const extra = new Map(stored.extra);
+  extra.delete(POLICY_ATTRIBUTE);
+  return { ...stored, extra, copyPolicy };
+}
+
+function toStored<T extends SubscriptionSettings>(settings: T): T {
+  const { extra, copyPolicy } = settings;
+  if (copyPolicy === undefined) return settings;
+  return { ...settings, extra: new Map(extra).set(POLICY_ATTRIBUTE, copyPolicy) };
+}
 
 function boundedText(bytesMin: number, bytesMax: number): Codec<string> {
   const check = (value: string): string | typeof MALFORMED => {

@@ -3,6 +3,7 @@
  * message once, and a row of a fixed size for each copy, which is decoded without an allocation.
  *
  *     table    u16 count · published messages · u16 count · rows, by ascending position · [u16 count · failures]
+ *              [u48 source queue, or 0, for each failure]
  *     message  u8 flags · u48 topic · u48 sequence · u48 age · [16 bytes group key] · body record
  *     row      u16 position in the shipment · u16 index of the message · u48 target queue
  *              u16 distance, plus 32,768 for a dead letter and 16,384 more if that is raw
@@ -10,7 +11,7 @@
  *     failure  u16 position · text
  *
  * A failure gives the reason of the copies from its position up to that of the next failure, so the dead letters of a
- * lane share one text. Failures need feature level 7.
+ * lane share one text. Failures need feature level 7. A source applies to the same copies, and needs level 10.
  */
 
 import { type ByteReader, type ByteWriter, type Crc32, encodeUtf8 } from "@kqueuey/base";
@@ -48,6 +49,8 @@ export interface CopyFields {
         readonly cause?: UndeliverableCause | undefined;
         /** The subscription of a dead letter that has no notification. */
         readonly subscription?: number | undefined;
+        /** The queue to which a dead letter belongs, if a redrive may return it there without its subscription. */
+        readonly source?: number | undefined;
       }
     | undefined;
   /** Set for a message that is received in an SNS envelope. */
@@ -73,6 +76,8 @@ export interface CopyTable {
   readonly rows: Uint8Array;
   /** The failure reasons, by the position of the first copy to which each applies. */
   readonly failures: ReadonlyMap<number, string> | undefined;
+  /** The queues to which dead letters belong, by the positions of `failures`. */
+  readonly sources: ReadonlyMap<number, number> | undefined;
 }
 
 /** A cursor over the rows of a table. It decodes only the fields that are read. */
@@ -80,13 +85,16 @@ export class CopyRow {
   readonly #view: DataView;
   readonly #end: number;
   readonly #failures: CopyTable["failures"];
+  readonly #sources: CopyTable["sources"];
   #at = -ROW_BYTES;
   #failure = "";
+  #source = 0;
 
-  constructor({ rows, failures }: CopyTable) {
+  constructor({ rows, failures, sources }: CopyTable) {
     this.#view = new DataView(rows.buffer, rows.byteOffset, rows.length);
     this.#end = rows.length;
     this.#failures = failures;
+    this.#sources = sources;
   }
 
   /** Moves to the next row, or returns false at the end. */
@@ -94,12 +102,18 @@ export class CopyRow {
     this.#at += ROW_BYTES;
     if (this.#at + ROW_BYTES > this.#end) return false;
     this.#failure = this.#failures?.get(this.position) ?? this.#failure;
+    this.#source = this.#sources?.get(this.position) ?? this.#source;
     return true;
   }
 
   /** The failure reason, or "" if there is none. */
   get failure(): string {
     return this.#failure;
+  }
+
+  /** The queue to which a dead letter belongs, or 0 if only its subscription says so. */
+  get source(): number {
+    return this.#source;
   }
 
   get position(): number {
@@ -179,18 +193,21 @@ function writeFailures(
   writer: ByteWriter,
   messages: readonly (MessageToWrite | undefined)[],
 ): void {
-  const failures: [position: number, text: string][] = [];
-  for (let position = 0, current = ""; position < messages.length; position++) {
+  const failures: [position: number, text: string, source: number][] = [];
+  for (let position = 0, text = "", source = 0; position < messages.length; position++) {
     const envelope = messages[position]?.envelope;
-    if (envelope?.copy === undefined || envelope.failure === current) continue;
-    current = envelope.failure;
-    failures.push([position, current]);
+    if (envelope?.copy === undefined) continue;
+    if (envelope.failure === text && (envelope.copy.source ?? 0) === source) continue;
+    [text, source] = [envelope.failure, envelope.copy.source ?? 0];
+    failures.push([position, text, source]);
   }
   if (failures.length > 0) writer.u16(failures.length);
   for (const [position, text] of failures) {
     writer.u16(position);
     writer.text(text);
   }
+  if (failures.some(([, , source]) => source !== 0))
+    for (const [, , source] of failures) writer.u48(source);
 }
 
 /** Returns the first copy of each published message, and for every copy the index of its message among those. */
@@ -228,7 +245,8 @@ export function readCopyTable(reader: ByteReader, others: readonly unknown[]): C
   while (messages.length < count && reader.ok) messages.push(readShared(reader));
   const rows = reader.raw(reader.u16() * ROW_BYTES);
   if (rows.length === 0) reader.fail();
-  const table = { messages, rows, failures: readFailures(reader) };
+  const failures = readFailures(reader);
+  const table = { messages, rows, failures, sources: failures && readSources(reader, failures) };
   let failuresWithoutRow = table.failures?.size ?? 0;
   for (let row = new CopyRow(table), least = 0; row.next(); least = row.position + 1) {
     const { position, target, distance } = row;
@@ -253,6 +271,14 @@ function readFailures(reader: ByteReader): CopyTable["failures"] {
   }
   if (failures.size === 0) reader.fail();
   return failures;
+}
+
+function readSources(
+  reader: ByteReader,
+  failures: ReadonlyMap<number, string>,
+): CopyTable["sources"] {
+  if (reader.remaining === 0) return undefined;
+  return new Map([...failures.keys()].map((position) => [position, reader.u48()]));
 }
 
 function readShared(reader: ByteReader): SharedMessage {

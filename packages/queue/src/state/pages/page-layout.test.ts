@@ -31,7 +31,7 @@ test.each([
   ["lease duration", Math.max(LEASE_MS_MAX, LEASE_TOTAL_MS_MAX), LEASE_MS_BITS],
   ["number of postponements", POSTPONEMENTS_COUNTED_MAX, 7],
   ["distance of a copy from its publish", DISTANCE_MAX, 14],
-  ["tag of a copy", copyTag(DISTANCE_MAX, true), LEASE_MS_BITS],
+  ["tag of a copy", copyTag(DISTANCE_MAX, true, true), LEASE_MS_BITS],
 ])("the largest %s fits in its field", (_name, largest, bits) => {
   expect(largest).toBeLessThan(2 ** bits);
 });

@@ -3,7 +3,8 @@
  * message, so a waiting copy has no origin and no job record.
  *
  *     bit 0  shipped · bits 1 to 3  purpose · bits 4 to 6  cause, or 0 outside the dead-letter lane
- *     bit 7  has an envelope · bit 8  survivor · from bit 9  distance from the sequence number of the publish
+ *     bit 7  has an envelope · bit 8  survivor · bits 9 to 22  distance from the sequence number of the publish
+ *     bit 23  is kept, which means that no overflow drops the copy
  */
 
 import { CAUSES, type UndeliverableCause } from "../../format/topics/undeliverable-cause.ts";
@@ -16,10 +17,19 @@ const CAUSE_SHIFT = 4;
 const CAUSE_MASK = 7;
 const HAS_ENVELOPE = 128;
 const DISTANCE_SHIFT = 9;
+const DISTANCE_MASK = 0x3fff;
+const IS_KEPT = 1 << 23;
 
 /** Returns the tag of a new copy in the lane to its queue. */
-export function copyTag(distance: number, hasEnvelope: boolean): number {
-  return COPY | (hasEnvelope ? HAS_ENVELOPE : 0) | (distance << DISTANCE_SHIFT);
+export function copyTag(distance: number, hasEnvelope: boolean, isKept: boolean): number {
+  return (
+    COPY | (hasEnvelope ? HAS_ENVELOPE : 0) | (distance << DISTANCE_SHIFT) | (isKept ? IS_KEPT : 0)
+  );
+}
+
+/** Whether a copy was published for a subscription that keeps its copies. */
+export function isKeptCopy({ page, position }: Located): boolean {
+  return (page.leaseMs(position) & IS_KEPT) !== 0;
 }
 
 /** Returns the tag with which a copy enters its dead-letter lane. */
@@ -34,7 +44,7 @@ export function causeOf({ page, position }: Located): UndeliverableCause | undef
 
 /** Returns a copy's sequence number minus that of its publish. */
 export function distanceOf({ page, position }: Located): number {
-  return page.leaseMs(position) >>> DISTANCE_SHIFT;
+  return (page.leaseMs(position) >>> DISTANCE_SHIFT) & DISTANCE_MASK;
 }
 
 /** Returns the subscription of a copy in either lane. */

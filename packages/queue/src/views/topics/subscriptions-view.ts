@@ -1,5 +1,6 @@
 /** The read-only view of the topics and subscriptions in group 0. Everything that it returns is immutable. */
 
+import { managedNameOf } from "../../apply/catalogue/managed-queues.ts";
 import type { QueueDefinition, RemoteQueue } from "../../format/catalogue/remote-queue.ts";
 import type { QueueId } from "../../format/ids.ts";
 import {
@@ -10,7 +11,11 @@ import {
   topicNameOf,
 } from "../../format/queues/topic-names.ts";
 import { type CountArchive, EMPTY_ARCHIVE } from "../../format/topics/count-archive.ts";
-import type { Subscription, SubscriptionSettings } from "../../format/topics/subscription.ts";
+import {
+  type Subscription,
+  type SubscriptionSettings,
+  usesManagedQueue,
+} from "../../format/topics/subscription.ts";
 import type {
   Catalogue,
   CatalogueEntry,
@@ -42,8 +47,10 @@ export interface SubscriptionLane {
   readonly subscription: Subscription;
   readonly topic: TopicEntry;
   readonly isDeadLetter: boolean;
-  /** The name of the lane's queue, or "" for the dead-letter lane of a subscription without a dead-letter queue. */
+  /** The name of the lane's queue, or "" for a dead-letter lane that leads nowhere. The queue need not exist. */
   readonly queue: string;
+  /** Whether that is the managed dead-letter queue of the subscribed queue, because the subscription names none. */
+  readonly isManaged: boolean;
   readonly isTrusted: boolean;
 }
 
@@ -125,9 +132,12 @@ export class SubscriptionsView {
     const topic = subscription && this.topicById(subscription.topicId);
     if (subscription === undefined || topic === undefined) return undefined;
     const isDeadLetter = subscription.id !== laneId;
-    const queue = isDeadLetter ? subscription.deadLetterQueue : subscription.queue;
-    const isTrusted = isDeadLetter ? subscription.isDeadLetterTrusted : subscription.isQueueTrusted;
-    return { subscription, topic, isDeadLetter, queue, isTrusted };
+    const isManaged = isDeadLetter && usesManagedQueue(subscription);
+    const isNamed = isDeadLetter && !isManaged;
+    const own = isManaged ? managedNameOf(subscription.queue) : subscription.queue;
+    const queue = isNamed ? subscription.deadLetterQueue : own;
+    const isTrusted = isNamed ? subscription.isDeadLetterTrusted : subscription.isQueueTrusted;
+    return { subscription, topic, isDeadLetter, queue, isManaged, isTrusted };
   }
 
   /** Returns the limit for which a `putSubscription` with these settings would be rejected, if any. */

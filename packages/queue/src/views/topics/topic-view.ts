@@ -1,5 +1,6 @@
 /** The read-only view of the topics, and the partitions of topics, that one data group holds. */
 
+import { excessOf } from "../../apply/topics/backlog-limits.ts";
 import type { QueueId } from "../../format/ids.ts";
 import type { Core } from "../../state/core.ts";
 import { messagesOf } from "../../state/outbox-messages.ts";
@@ -62,6 +63,12 @@ export class TopicsView {
   /** Whether the last logged result for a non-empty lane says that its queue has its maximum length. */
   isLaneFull(source: number, lane: number): boolean {
     return this.#core.outboxOwner(source)?.topic?.fullLanes.has(lane) === true;
+  }
+
+  /** Returns by how many copies a full lane exceeds the limits at which it would overflow. */
+  excessOf(source: number, lane: number): number {
+    const queue = this.#core.outboxOwner(source);
+    return queue === undefined ? 0 : excessOf(this.#core, queue, lane);
   }
 
   /** Returns the counts at a cluster time, or undefined if this group has no such topic. */

@@ -37,6 +37,7 @@ export function toSubscription(
     envelope: !subscription.isRaw,
     state: stats?.target,
     isDraining,
+    keepsCopies: subscription.keepsCopies,
     counts: stats && {
       backlogBytes: toUint64(stats.backlog.bytes),
       filtered: toUint64(stats.filtered),

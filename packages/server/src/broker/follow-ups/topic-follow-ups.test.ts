@@ -11,12 +11,12 @@ import type { TopicChanges } from "../topic-api.ts";
 afterEach(() => vi.restoreAllMocks());
 
 /** A cluster with one leased job, and a topic to which the queue "q" is subscribed. */
-async function open(topic = "t", nodes = 3, changes: TopicChanges = {}) {
+async function open(topic = "t", nodes = 3, changes: TopicChanges = {}, dropsCopies = false) {
   const bench = new PublishBench({ nodes });
   await bench.create("jobs");
   await bench.createTopic(topic, changes);
   await bench.create("q");
-  await bench.subscribe(topic, "q");
+  await bench.subscribe(topic, "q", { dropsCopies });
   await bench.send("jobs", [message("job")]);
   const { receiptHandle } = must((await bench.receive("jobs"))[0], "the job");
   const complete = (
@@ -169,18 +169,53 @@ test("an acknowledgement that is repeated at a new leader still waits for the co
   expect(bodiesOf(await bench.drain("q"))).toEqual([A]);
 });
 
-test("follow-ups exceed the backlog limit and the copies of one delivery", async () => {
-  const { bench, complete } = await open("t", 1, { extra: { "kqueuey.backlogLimits": "2,2" } });
-  await Promise.all(numbered("other", 100).map((queue) => bench.subscribe("t", queue)));
+test("follow-ups exceed the backlog limit of SNS subscriptions and the copies of one delivery", async () => {
+  const { bench, complete } = await open(
+    "t",
+    1,
+    { extra: { "kqueuey.backlogLimits": "2,2" } },
+    true,
+  );
+  await Promise.all(
+    numbered("other", 100).map((queue) => bench.subscribe("t", queue, { dropsCopies: true })),
+  );
   const bodies = numbered("m", 100);
   await complete(bodies.map((body) => message(body)));
   expect(bodiesOf(await bench.receive("q", { maxMessages: 200 }))).toEqual(bodies);
 });
 
-test("a full backlog refuses a keyed publish without using up its key, and takes keyed follow-ups", async () => {
-  const { bench, complete, replicaAt } = await open("t", 3, {
-    extra: { "kqueuey.backlogLimits": "1,1" },
-  });
+test.each([
+  ["t", false],
+  ["t", true],
+  ["t.fifo", true],
+])(
+  "follow-ups for %s wait in their source while a native backlog is full (keys: %s)",
+  async (topic, hasKeys) => {
+    const { bench, complete } = await open(topic, 3, { extra: { "kqueuey.backlogLimits": "1,2" } });
+    await bench.set("q", { jobs: { maxMessages: 1 } });
+    const bodies = numbered("m", 6);
+    await complete(
+      bodies.map((body) =>
+        message(body, { groupId: "g", ...(hasKeys && { deduplicationId: body }) }),
+      ),
+    );
+    bench.cluster.advance(5_000);
+    expect((await bench.describe("jobs")).inTransit?.count).toBeGreaterThan(0);
+    await bench.set("q", { jobs: { maxMessages: 0 } });
+    bench.awaitTransfers();
+    expect(bodiesOf(await bench.drain("q")).sort()).toEqual(bodies);
+  },
+);
+
+test("a full backlog of SNS refuses a keyed publish without using up its key, and takes keyed follow-ups", async () => {
+  const { bench, complete, replicaAt } = await open(
+    "t",
+    3,
+    {
+      extra: { "kqueuey.backlogLimits": "1,1" },
+    },
+    true,
+  );
   const keyed = (body: string) => message(body, { deduplicationId: body });
   const spy = vi.spyOn(replicaAt("#t").transfers, "inFlight", "get").mockReturnValue(new Set());
   const lanes = vi.spyOn(replicaAt("#t").transfers, "isIdle", "get").mockReturnValue(true);

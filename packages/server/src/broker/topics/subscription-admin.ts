@@ -6,6 +6,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import type { RequestId, Subscription, SubscriptionSettings, TopicEntry } from "@kqueuey/queue";
 import { encodePutSubscription, encodeRemoveSubscription } from "@kqueuey/queue";
 import type { CallContext } from "../call-context.ts";
+import { hasReached } from "../calls/call-engine.ts";
 import { contentOfValues } from "../calls/request-ids.ts";
 import type {
   SubscribeOptions,
@@ -51,12 +52,22 @@ export class SubscriptionAdmin {
     topic: string,
     options: SubscribeOptions,
   ): ReturnType<TopicApi["subscribe"]> {
-    const { subscription, ...effect } = await this.#store(context, topic, options, (before) =>
-      planSubscribe(topic, context.principal, options, before),
-    );
+    const { subscription, ...effect } = await this.#store(context, topic, options, (before) => ({
+      ...planSubscribe(topic, context.principal, options, before),
+      copyPolicy: this.#copyPolicy(options, before),
+    }));
     // Another call has removed the subscription since it was stored.
     if (subscription === undefined) throw subscriptionNotFound(topic, options);
     return { subscription: describeSubscription(topic, subscription), ...effect };
+  }
+
+  /** SNS leaves the policy of an existing subscription unchanged. A native call renews it. */
+  #copyPolicy(
+    { dropsCopies }: SubscribeOptions,
+    before: Subscription | undefined,
+  ): Subscription["copyPolicy"] {
+    if (dropsCopies === true) return before === undefined ? "drop" : before.copyPolicy;
+    return hasReached(this.#catalogue.engine, "keepsCopies") ? "keep" : before?.copyPolicy;
   }
 
   async changeSubscription(
@@ -135,6 +146,7 @@ export class SubscriptionAdmin {
     if (
       before !== undefined &&
       differingSetting(before, settings) === undefined &&
+      before.copyPolicy === settings.copyPolicy &&
       before.isQueueTrusted === settings.isQueueTrusted &&
       before.isDeadLetterTrusted === settings.isDeadLetterTrusted
     )
@@ -151,7 +163,11 @@ export class SubscriptionAdmin {
     context: CallContext,
     action: string,
     topic: string,
-    { rights: _, ...content }: SubscriptionTarget,
+    {
+      rights: _,
+      dropsCopies: __,
+      ...content
+    }: SubscriptionTarget & Pick<SubscribeOptions, "dropsCopies">,
   ): RequestId {
     return this.#catalogue.ids.make(context, action, topic, (crc) => contentOfValues(content, crc));
   }

@@ -109,7 +109,7 @@ export function isSameFilter(one: string, other: string): boolean {
   return isDeepStrictEqual(JSON.parse(one), JSON.parse(other));
 }
 
-/** Returns the name of a setting that differs. It does not compare the rights that were stored with the settings. */
+/** Returns the name of a setting that differs. It compares neither the stored rights nor the copy policy. */
 export function differingSetting(
   one: SubscriptionSettings,
   other: SubscriptionSettings,
@@ -134,6 +134,7 @@ export function describeSubscription(topic: string, stored: Subscription): Subsc
     filterScope,
     isRaw,
     deadLetterQueue: deadLetterQueue === "" ? undefined : deadLetterQueue,
+    keepsCopies: stored.copyPolicy === "keep",
     extra: Object.fromEntries(stored.extra),
     createdBy: stored.createdBy,
     createdAtMs: stored.createdAtMs,

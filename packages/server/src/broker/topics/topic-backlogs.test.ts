@@ -69,7 +69,7 @@ test("a cluster without topics has no metrics about them, and a topic adds none 
 test("counters and rates cover all partitions, and the counters survive the removal of a partition", async () => {
   const bench = await Bench.start(3, 3);
   await bench.subscribe("t", "q", { filter: '{"n":[1]}', filterScope: "body" });
-  await bench.subscribe("t", "absent");
+  await bench.subscribe("t", "absent", { dropsCopies: true });
   bench.cluster.advance(100);
   await bench.publishEach("t", ['{"n":1}', '{"n":2}', '{"n":1}', "text", '{"n":1}']);
   const counted = {
@@ -92,7 +92,7 @@ test("counters and rates cover all partitions, and the counters survive the remo
 test("drops stay counted, logged and alerted after their subscription and their topic are removed", async () => {
   const bench = await Bench.start(1);
   await bench.create("dead");
-  await bench.subscribe("t", "absent");
+  await bench.subscribe("t", "absent", { dropsCopies: true });
   await bench.subscribe("t", "saved", { deadLetterQueue: "dead" });
   await bench.publishEach("t", ["a", "b"]);
   await bench.unsubscribe("t", "absent");

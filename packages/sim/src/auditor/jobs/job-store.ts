@@ -12,7 +12,11 @@ import { isFresh, isSuccessor, messagesInSlot, restartRetention } from "./job-ru
 import { occupantOf, shareResult } from "./unique-rules.ts";
 
 /** A message to store. A follow-up message from an outbox already has an id, and has been in transit for `ageMs`. */
-type NewMessage = JobSend & { readonly id?: MessageId; readonly ageMs?: number };
+type NewMessage = JobSend & {
+  readonly id?: MessageId;
+  readonly ageMs?: number;
+  readonly source?: number;
+};
 
 /** Stores the messages of clients, schedules and acknowledgements. */
 export class JobStore {

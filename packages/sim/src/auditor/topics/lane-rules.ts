@@ -7,6 +7,7 @@ export function addCopy(publication: Publication, match: Publication["matches"][
   const copy: Copy = {
     publication,
     subscription: match.id,
+    isKept: match.isKept,
     sequence: 0,
     lane: match.id,
     state: "waiting",
@@ -15,7 +16,8 @@ export function addCopy(publication: Publication, match: Publication["matches"][
     diversions: [],
   };
   publication.copies.push(copy);
-  if (topic.overflows(match.id)) divert([copy], "overflow", match.hasDeadLetterQueue, index);
+  if (!copy.isKept && topic.overflows(match.id))
+    divert([copy], "overflow", match.hasDeadLetterQueue, index);
   else topic.waiting.add(copy);
   if (copy.state === "dropped") return;
   copy.sequence = topic.queue.nextSequence;
@@ -57,7 +59,7 @@ export function divert(
       continue;
     }
     copy.lane += 1;
-    if (topic.overflows(copy.lane)) divert([copy], "overflow", false, index);
+    if (!copy.isKept && topic.overflows(copy.lane)) divert([copy], "overflow", false, index);
     else topic.waiting.add(copy);
   }
 }

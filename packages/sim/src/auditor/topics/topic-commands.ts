@@ -1,5 +1,6 @@
 /** Decodes the commands of topics (feature level 6), independently of the state machine's decoders. */
 import { type ByteReader, must, toHex } from "@kqueuey/base";
+import { readTexts } from "../attribute-reader.ts";
 import type { AuditedRecord } from "../body-record.ts";
 import { readOptions } from "../jobs/job-commands.ts";
 
@@ -7,10 +8,12 @@ import { readOptions } from "../jobs/job-commands.ts";
 export interface SubscriptionSettings {
   readonly queue: string;
   readonly filter: string;
-  /** Empty if undeliverable copies are dropped. */
+  /** Empty if the subscription names none. */
   readonly deadLetterQueue: string;
   readonly isQueueTrusted: boolean;
   readonly isDeadLetterTrusted: boolean;
+  /** "keep", "drop", or undefined for a subscription from before feature level 10. */
+  readonly copyPolicy: string | undefined;
 }
 
 /** A command of group 0 that changes the subscriptions of a topic. */
@@ -27,7 +30,14 @@ export type SubscriptionCommand =
 /** The result of filtering one message with a version of its topic. */
 export interface Matches {
   readonly version: number;
-  readonly matches: readonly { readonly id: number; readonly hasDeadLetterQueue: boolean }[];
+  readonly matches: readonly Match[];
+}
+
+/** A subscription that a message matches. */
+export interface Match {
+  readonly id: number;
+  readonly hasDeadLetterQueue: boolean;
+  readonly isKept: boolean;
 }
 
 /** A message to publish. Its keys are hashes in hex, or empty. */
@@ -54,6 +64,8 @@ export interface ShippedCopy extends AuditedRecord {
   readonly ageMs: number;
   readonly isDeadLetter: boolean;
   readonly failure: string;
+  /** The queue to which a dead letter belongs, or 0. */
+  readonly source: number;
 }
 
 /** The fields of a decoded command of either kind. */
@@ -63,6 +75,7 @@ export type TopicFields =
 
 const KEY_BYTES = 16;
 const HAS_DEAD_LETTER_QUEUE = 2;
+const IS_KEPT = 4;
 const HAS_GROUP = 2;
 const IS_DEAD_LETTER = 0x8000;
 const DISTANCE_END = 0x4000;
@@ -115,10 +128,11 @@ export function readIds(reader: ByteReader): number[] {
 /** Decodes a topic's version and the subscriptions that a message matches. */
 export function readMatches(reader: ByteReader): Matches {
   const version = reader.u48();
-  const matches = Array.from({ length: reader.u16() }, () => ({
-    id: reader.u48(),
-    hasDeadLetterQueue: (reader.u8() & HAS_DEAD_LETTER_QUEUE) !== 0,
-  }));
+  const matches = Array.from({ length: reader.u16() }, () => {
+    const [id, flags] = [reader.u48(), reader.u8()];
+    const hasDeadLetterQueue = (flags & HAS_DEAD_LETTER_QUEUE) !== 0;
+    return { id, hasDeadLetterQueue, isKept: (flags & IS_KEPT) !== 0 };
+  });
   return { version, matches };
 }
 
@@ -143,10 +157,11 @@ export function readCopies(reader: ByteReader, readBody: () => AuditedRecord): S
     from: reader.u16(),
     text: reader.text(),
   }));
-  return rows.map((row) => ({
-    failure: failures.findLast(({ from }) => from <= row.position)?.text ?? "",
-    ...row,
-  }));
+  const sources = reader.remaining === 0 ? [] : failures.map(() => reader.u48());
+  return rows.map((row) => {
+    const at = failures.findLastIndex(({ from }) => from <= row.position);
+    return { failure: failures[at]?.text ?? "", source: sources[at] ?? 0, ...row };
+  });
 }
 
 function readSettings(reader: ByteReader): SubscriptionSettings {
@@ -155,5 +170,8 @@ function readSettings(reader: ByteReader): SubscriptionSettings {
   reader.skip(2);
   const deadLetterQueue = reader.text();
   const [isQueueTrusted, isDeadLetterTrusted] = [reader.u8() === 1, reader.u8() === 1];
-  return { queue, filter, deadLetterQueue, isQueueTrusted, isDeadLetterTrusted };
+  // Skip the creator.
+  reader.text();
+  const copyPolicy = readTexts(reader).get("kqueuey.copyPolicy");
+  return { queue, filter, deadLetterQueue, isQueueTrusted, isDeadLetterTrusted, copyPolicy };
 }

@@ -1,7 +1,7 @@
 /** The auditor's model of a topic in its data group. Publications and copies are kept for the whole run. */
 import type { MessageId } from "../../history/event.ts";
 import type { Queue } from "../model.ts";
-import type { PublishedMessage } from "./topic-commands.ts";
+import type { Match, PublishedMessage } from "./topic-commands.ts";
 
 /** The results of a shipment for one message, by their numbers in the log. */
 export const RESULTS = [
@@ -49,6 +49,8 @@ export interface Diversion {
 export interface Copy {
   readonly publication: Publication;
   readonly subscription: number;
+  /** Whether its publish has said that no overflow may drop it. */
+  readonly isKept: boolean;
   /** 0 for a copy that was dropped by its publish, and so never had a number. */
   sequence: number;
   /** The subscription's id, or the next id for its dead-letter lane. */
@@ -89,8 +91,12 @@ export class Topic {
     return this.fullLanes.has(lane) && this.lane(lane).length >= this.limits.full;
   }
 
-  throttles(lane: number): boolean {
-    return !this.fullLanes.has(lane) && this.lane(lane).length >= this.limits.backlog;
+  /** A full lane throttles publishes only if its subscription keeps its copies. */
+  throttles({ id, isKept }: Match): boolean {
+    return [id, id + 1].some(
+      (lane) =>
+        (isKept || !this.fullLanes.has(lane)) && this.lane(lane).length >= this.limits.backlog,
+    );
   }
 
   /** A sealed partition accepts only the FIFO message groups of which it still has a copy. */

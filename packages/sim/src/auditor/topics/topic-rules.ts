@@ -36,6 +36,8 @@ export class TopicRules {
   /** Every topic and partition that ever existed in this group, by id. */
   readonly all: Map<number, Topic> = new Map();
   readonly offers: Offer[] = [];
+  /** From feature level 10, a dead letter may exceed the size limit of its queue. */
+  storesLargeDeadLetters = false;
   readonly #rules: Rules;
   readonly #store: JobStore;
 
@@ -98,30 +100,40 @@ export class TopicRules {
     const isThrottled = (message: PublishedMessage): boolean =>
       originalOf(topic, message, at) === undefined &&
       !topic.turnsAway(message.group) &&
-      message.matches.some(({ id }) => topic.throttles(id) || topic.throttles(id + 1));
+      message.matches.some((match) => topic.throttles(match));
     if (messages.some(isThrottled)) return rejected("queue-full");
     return { kind: "sent", messageIds: this.#publish(topic, messages, at) };
   }
 
-  /** Publishes a follow-up message from a new shipment, unless its matches are outdated. No backlog refuses it. */
-  publishFollowUp({ target, publish, job, body }: Envelope, at: Moment): void {
+  /**
+   * Publishes a follow-up message from a new shipment, unless its matches are outdated. Only the backlog of a
+   * subscription that keeps its copies refuses it, and its topic then joins `refusing` for the rest of the shipment.
+   */
+  publishFollowUp(
+    { target, publish, job, body }: Envelope,
+    refusing: Set<number>,
+    at: Moment,
+  ): void {
     const topic = this.all.get(target);
     if (topic?.queue.isDeleted !== false || publish === undefined) return;
     const { group, deduplicationId } = job?.followUp ?? NO_OPTIONS;
     if (topic.turnsAway(group) || publish.version < topic.version) return;
+    if (publish.matches.some((match) => match.isKept && topic.throttles(match)))
+      refusing.add(target);
+    if (refusing.has(target)) return;
     this.#publish(topic, [{ group, deduplicationId, body, ...publish }], at);
   }
 
   /** Stores a copy from a new shipment, unless its queue refuses it. */
   offer(copy: ShippedCopy, at: Moment): void {
-    const { body, bytes, offset, group, isDeadLetter, failure } = copy;
+    const { body, bytes, offset, group, isDeadLetter, failure, source } = copy;
     const options = optionsOf(copy);
     const id = messageIdOf(copy.topic, copy.sequence);
     const queue = this.#rules.queues.get(copy.target);
     const result = queue === undefined ? "no-queue" : this.#resultIn(queue, copy, at);
     const position = this.#rules.messages.length;
     if (queue !== undefined && result === "stored")
-      this.#store.store(queue, { ...options, id, body, bytes, offset, group }, at);
+      this.#store.store(queue, { ...options, id, body, bytes, offset, group, source }, at);
     const message = this.#rules.messages[position];
     if (message !== undefined) storeFailure(message, failure);
     this.offers.push({ id, index: at.index, result, isDeadLetter, failure, options, message });
@@ -129,7 +141,8 @@ export class TopicRules {
 
   #resultIn(queue: Queue, copy: ShippedCopy, at: Moment): Result {
     if (queue.turnsAway(copy, at)) return "no-queue";
-    if (copy.bytes > queue.number("maximumMessageBytes")) return "unsuitable";
+    const hasSizeLimit = !(copy.isDeadLetter && this.storesLargeDeadLetters);
+    if (hasSizeLimit && copy.bytes > queue.number("maximumMessageBytes")) return "unsuitable";
     if (this.#rules.roomIn(queue) <= 0) return "queue-full";
     return queue.jobs.isCapped && !copy.isDeadLetter ? "full" : "stored";
   }

@@ -4,6 +4,7 @@
  * cause that was true at some time after its publish, and is dropped only if no dead-letter queue could take it. Only a
  * dead letter has a failure reason, which states that cause.
  */
+import { isManagedQueue } from "@kqueuey/queue";
 import type { Cause, Copy, Diversion } from "../../auditor/topics/topic-model.ts";
 import {
   type Arrival,
@@ -15,7 +16,7 @@ import {
 } from "./topic-facts.ts";
 
 /** While the cluster is calm, every node knows a change of group 0 within this time. */
-const CATALOGUE_LAG_MS = 300;
+export const CATALOGUE_LAG_MS = 300;
 
 /** The words with which a failure reason states each cause of a dead letter. */
 const CAUSE_WORDS: Readonly<Partial<Record<Cause, RegExp>>> = {
@@ -57,8 +58,21 @@ function checkArrivals(facts: TopicFacts, copy: Copy): string | undefined {
   if (second !== undefined) return `arrived in ${queue.name} and in ${second.message.queue.name}`;
   if (!isStored && state !== "shipped") return `counts as ${state}, but arrived in ${queue.name}`;
   if (body !== publication.body || group !== publication.group) return `arrived as ${body}`;
-  if (isAddressedTo(facts, copy, arrival)) return undefined;
+  if (isAddressedTo(facts, copy, arrival)) return checkSource(facts, copy, arrival);
   return `arrived in ${queue.name}, which its lane did not lead to, or which forbade it`;
+}
+
+/** A dead letter has the subscribed queue as its source in that queue's managed queue, and no source elsewhere. */
+function checkSource(
+  facts: TopicFacts,
+  copy: Copy,
+  { atMs, message }: Arrival,
+): string | undefined {
+  const { source, queue } = message;
+  const isRight = isManagedQueue(queue.name)
+    ? facts.hadTarget({ copy, isDeadLetter: false }, [0, atMs], (own) => own.queue === source)
+    : source === 0;
+  return isRight ? undefined : `arrived in ${queue.name} with the source ${source}`;
 }
 
 /** A courier may deliver with an outdated catalogue while a fault keeps its node from group 0. */
@@ -93,7 +107,7 @@ function checkDiversion(facts: TopicFacts, copy: Copy, diversion: Diversion): st
   const isJustified = {
     "target-gone": () => had((target) => target.subscription !== undefined && !target.isOpen),
     forbidden: () => had(({ queue, isOpen }) => queue !== undefined && !isOpen),
-    full: () => had(({ subscription }) => subscription?.isDraining === true) && wasFull(copy),
+    full: () => copy.isKept && !isDropped && wasFull(copy),
     "lost-body": () => false,
     "topic-removed": () => false,
   };

@@ -77,7 +77,8 @@ export class LaneProgress implements Checker {
     const metadata = must(audits.get(GROUP), "the model of group 0").auditor;
     const target = targetAt(metadata, copy, copy.lane !== copy.subscription, metadata.index);
     // A copy for a queue that is being deleted may be in a shipment to that queue's group.
-    if (!target.isOpen) return copy.state === "waiting";
+    // A subscription that keeps its copies lets them wait for as long as no queue accepts them.
+    if (!target.isOpen) return copy.state === "waiting" && !copy.isKept;
     return [...audits].every(([group, { auditor }]) =>
       [...auditor.rules.queues.values()]
         .filter(({ publicId }) => publicId === target.queue)

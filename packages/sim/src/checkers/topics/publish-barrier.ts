@@ -6,6 +6,7 @@
 import type { Publication } from "../../auditor/topics/topic-model.ts";
 import type { Period } from "../calm-periods.ts";
 import { tooLate } from "../checker.ts";
+import { CATALOGUE_LAG_MS } from "./copy-fate.ts";
 import { describeCopy, type TopicCheck, type TopicFacts } from "./topic-facts.ts";
 
 /** No reply waits for a lane that an earlier fault has stalled. The courier has resumed after this much calm. */
@@ -53,6 +54,10 @@ function* lateCopies(
     const [arrival] = facts.arrivalsOf(copy);
     if (arrival === undefined || arrival.atMs <= confirmedMs) continue;
     if (arrival.message.queue.wasBounded || arrival.isDeadLetter) continue;
+    // The reply does not wait for a kept copy whose queue is missing or forbids it.
+    const period = [facts.timeOf(copy.publication) - CATALOGUE_LAG_MS, confirmedMs] as const;
+    const lane = { copy, isDeadLetter: false };
+    if (copy.isKept && facts.hadTarget(lane, period, ({ isOpen }) => !isOpen)) continue;
     yield `${describeCopy(copy)} was confirmed at ${confirmedMs}, but arrived at ${arrival.atMs}`;
   }
 }

@@ -4,14 +4,16 @@
  * undeliverable or expire. A copy that had been acknowledged, purged or dropped must not return.
  */
 import { type GroupId, must } from "@kqueuey/base";
-import type { QueueMachine } from "@kqueuey/queue";
+import { encodeDiscardCopies, NO_REQUEST_ID, type QueueMachine } from "@kqueuey/queue";
 import type { Queue } from "../../auditor/model.ts";
 import type { Copy } from "../../auditor/topics/topic-model.ts";
 import { GROUP, type SimCluster } from "../../cluster/cluster.ts";
 import type { MessageId } from "../../history/event.ts";
 import { setRequest } from "../../workload/admin-requests.ts";
+import { commandOf } from "../../workload/commands.ts";
 import type { RequestIds } from "../../workload/request-ids.ts";
 import { messageIdOf } from "../../workload/response.ts";
+import { blockedLanes } from "../../workload/topics/blocked-lanes.ts";
 import { SMALL_MESSAGE_BYTES_MAX, SUBSCRIBER_PREFIX } from "../../workload/topics/topic-plan.ts";
 import type { GroupAudit } from "../observed-groups.ts";
 import { idOf, targetAt } from "./topic-facts.ts";
@@ -84,6 +86,19 @@ export function liftMaximumLengths(cluster: SimCluster, ids: RequestIds): void {
     if ((machine.attributes(id)?.jobs?.maxMessages ?? 0) === 0) continue;
     const { request } = setRequest({ name, id, group }, { jobs: { maxMessages: 0 } }, ids.next());
     cluster.engine(leader)?.call(GROUP, request, () => undefined);
+  }
+}
+
+/** A restored cluster has no operator either, so the kept copies that no queue accepts would wait for ever. */
+export function discardBlockedCopies(cluster: SimCluster): void {
+  const leader = cluster.leader();
+  const machine = cluster.leadingReplica()?.machine;
+  if (leader === undefined || machine === undefined) return;
+  for (const { subscription, holder } of blockedLanes(cluster, machine)) {
+    const selected = { subscription: subscription.id, before: Number.MAX_SAFE_INTEGER };
+    const command = { requestId: NO_REQUEST_ID, queueId: holder.queueId, ...selected };
+    const request = commandOf((writer) => encodeDiscardCopies(writer, command));
+    cluster.engine(leader)?.call(holder.group, request, () => undefined);
   }
 }
 

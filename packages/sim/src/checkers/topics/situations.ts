@@ -78,6 +78,21 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
     ),
   "12. a disk is full while copies wait": ({ seen }) => seen.has("full-disk"),
   "12. a copy reaches a queue from before the upgrade": reachesOlderQueue,
+  "13. the excess of a kept lane goes to a managed queue": ({ facts }) =>
+    diverted(facts, "full", false).some((copy) =>
+      facts.arrivalsOf(copy).some(({ message }) => message.source !== 0),
+    ),
+  "13. a full lane that is kept throttles publishes": throttlesWhileFull,
+  "13. a kept copy waits until its queue is recreated": ({ facts }) =>
+    facts.copies.some((copy) => {
+      const [arrival] = facts.arrivalsOf(copy);
+      const atMs = facts.timeOf(copy.publication);
+      return (
+        copy.isKept &&
+        arrival?.isDeadLetter === false &&
+        facts.hadTarget({ copy, isDeadLetter: false }, [atMs, atMs], ({ queue }) => !queue)
+      );
+    }),
 };
 
 /** The names of all situations. */
@@ -141,6 +156,15 @@ function throttlesAlone({ facts, steps }: Run): boolean {
     const matches = command.messages.flatMap((message) => message.matches);
     return matches.some(({ id }) => waiting.every(({ subscription }) => subscription !== id));
   });
+}
+
+function throttlesWhileFull({ facts, steps }: Run): boolean {
+  const refused = facts.copies.filter((copy) => copy.isKept && copy.results.includes("queue-full"));
+  return steps.some(
+    (step) =>
+      outcomeOf(facts, step) === "queue-full" &&
+      refused.some((copy) => isWaitingAt(facts, copy, step.atMs)),
+  );
 }
 
 /** Whether a FIFO partition of this topic or queue was sealed while the copy waited. */

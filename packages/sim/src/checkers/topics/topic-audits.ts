@@ -13,6 +13,7 @@ import { atomicPublishes } from "./atomic-publishes.ts";
 import { copyFate } from "./copy-fate.ts";
 import { copyOptions } from "./copy-options.ts";
 import { copyOrder } from "./copy-order.ts";
+import { keptCopies } from "./kept-copies.ts";
 import { LaneState } from "./lane-state.ts";
 import { matchingSubscriptions } from "./matching-subscriptions.ts";
 import { publishBarrier } from "./publish-barrier.ts";
@@ -28,6 +29,7 @@ export const TOPIC_CHECKS: readonly TopicCheck[] = [
   matchingSubscriptions,
   atomicPublishes,
   copyFate,
+  keptCopies,
   copyOrder,
   copyOptions,
   publishBarrier,

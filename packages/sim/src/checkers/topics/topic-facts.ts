@@ -12,6 +12,7 @@ import { GROUP } from "../../cluster/cluster.ts";
 import { POLICY_ATTRIBUTE, permitsCopies } from "../../cluster/topic-ports.ts";
 import type { MessageId, NewMessage } from "../../history/event.ts";
 import type { Call, History } from "../../history/history.ts";
+import { managedNameOf } from "../../workload/managed-queues.ts";
 import { messageIdOf } from "../../workload/response.ts";
 import type { CalmPeriods } from "../calm-periods.ts";
 import type { Evidence } from "../checker.ts";
@@ -134,13 +135,23 @@ export function targetAt(
 ): LaneTarget {
   const state = subscriptions.stateAt(copy.publication.topic.queue.publicId, index);
   const subscription = state.subscriptions.find(({ id }) => id === copy.subscription);
-  const name = isDeadLetter ? subscription?.deadLetterQueue : subscription?.queue;
-  const queue = catalogue.idAt(name ?? "", index);
-  if (subscription === undefined || queue === undefined)
-    return { subscription, queue, isOpen: false };
-  const isTrusted = isDeadLetter ? subscription.isDeadLetterTrusted : subscription.isQueueTrusted;
+  if (subscription === undefined) return { subscription, queue: undefined, isOpen: false };
+  const { name, isTrusted } = laneOf(subscription, isDeadLetter);
+  const queue = catalogue.idAt(name, index);
+  if (queue === undefined) return { subscription, queue, isOpen: false };
   const policy = catalogue.textAt(queue, POLICY_ATTRIBUTE, index);
   return { subscription, queue, isOpen: permitsCopies(policy, isTrusted) };
+}
+
+/** The managed queue of the subscribed queue replaces a missing dead-letter queue, and is trusted like its owner. */
+function laneOf(
+  { queue, deadLetterQueue, copyPolicy, isQueueTrusted, isDeadLetterTrusted }: Subscription,
+  isDeadLetter: boolean,
+): { readonly name: string; readonly isTrusted: boolean } {
+  if (!isDeadLetter) return { name: queue, isTrusted: isQueueTrusted };
+  if (deadLetterQueue === "" && copyPolicy !== "drop")
+    return { name: managedNameOf(queue), isTrusted: isQueueTrusted };
+  return { name: deadLetterQueue, isTrusted: isDeadLetterTrusted };
 }
 
 /** Returns the message id that a copy has in its queue. */

@@ -43,7 +43,22 @@ export function withTopics(plan: Plan): Plan {
       sendMax: Math.min(workload.sendMax, 3),
       ...(partitions !== undefined && { partitions: { ...partitions, changePauseMs: 3_000 } }),
     },
-    topics: drawTopics(stream(seed, "topics"), partitions !== undefined),
+    topics: withDefaults(
+      stream(seed, "kept copies"),
+      drawTopics(stream(seed, "topics"), partitions !== undefined),
+    ),
+  };
+}
+
+/** Makes most subscriptions native, and gives about half of the queues a managed dead-letter queue. */
+function withDefaults(random: Prng, plan: TopicsPlan): TopicsPlan {
+  return {
+    ...plan,
+    subscribers: plan.subscribers.map((each) => ({
+      ...each,
+      hasManagedQueue: random.chance(1, 2),
+    })),
+    rates: { ...plan.rates, native: random.pick([3_000, 7_000, 10_000]) },
   };
 }
 

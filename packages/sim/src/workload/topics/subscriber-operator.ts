@@ -1,5 +1,5 @@
 /** A simulated client that creates the subscribed queues, and then deletes, recreates, purges and changes them. */
-import { DEFAULT_ATTRIBUTES, type QueueAttributes } from "@kqueuey/queue";
+import { DEFAULT_ATTRIBUTES, isManagedQueue, type QueueAttributes } from "@kqueuey/queue";
 import { POLICY_ATTRIBUTE } from "../../cluster/topic-ports.ts";
 import {
   deleteSteps,
@@ -11,7 +11,12 @@ import type { KnownQueue, Request } from "../commands.ts";
 import type { Client } from "../context.ts";
 import { createQueue } from "../create-queue.ts";
 import { type Action, inSequence, type TopicContext } from "./topic-context.ts";
-import { type QueueChange, SMALL_MESSAGE_BYTES_MAX, type SubscriberPlan } from "./topic-plan.ts";
+import {
+  type QueueChange,
+  queuesOf,
+  SMALL_MESSAGE_BYTES_MAX,
+  type SubscriberPlan,
+} from "./topic-plan.ts";
 
 const VISIBILITY_TIMEOUT_MS = 500;
 
@@ -27,7 +32,7 @@ export class SubscriberOperator {
 
   /** Creates all queues. */
   setUp(done: () => void): void {
-    const { subscribers } = this.#context.topics;
+    const subscribers = queuesOf(this.#context.topics);
     inSequence(
       subscribers.map((planned) => (next) => this.#create(planned, planned.group, next)),
       done,
@@ -39,10 +44,23 @@ export class SubscriberOperator {
     this.#context.keepActing(this.#client, (done) => this.#act(done));
   }
 
+  /** Creates a subscribed queue if it is missing, and lets it accept the copies of every subscription. */
+  repair(planned: SubscriberPlan, done: () => void): void {
+    const context = this.#context;
+    const queue = context.findQueue(planned.name);
+    const from = queue && context.catalogue.extraAttribute(queue.id, POLICY_ATTRIBUTE);
+    const change = { name: POLICY_ATTRIBUTE, from, to: "allow" };
+    if (queue === undefined) this.#create(planned, planned.group, done);
+    else if (from === change.to) done();
+    else
+      context.call(this.#client, replaceTextRequest(queue, change, this.#client.ids.next()), done);
+  }
+
   #act(done: () => void): void {
     const context = this.#context;
     const { random } = this.#client;
-    const { subscribers, queueChanges } = context.topics;
+    const { queueChanges } = context.topics;
+    const subscribers = queuesOf(context.topics);
     const missing = subscribers.find(({ name }) => context.findQueue(name) === undefined);
     const planned = missing ?? random.pick(subscribers);
     const queue = context.findQueue(planned.name);
@@ -78,6 +96,11 @@ export class SubscriberOperator {
 
   #create(planned: SubscriberPlan, position: number, done: () => void): void {
     const context = this.#context;
+    // Old data has no managed queues.
+    if (context.writesOldData && isManagedQueue(planned.name)) {
+      done();
+      return;
+    }
     const attributes = attributesOf(planned, context.writesOldData);
     const queue = { name: planned.name, attributes, candidates: context.candidatesAt(position) };
     createQueue({ submit: context.call.bind(context) }, this.#client, queue, done);

@@ -6,6 +6,7 @@ import {
   encodeDiscardCopies,
   encodePutSubscription,
   encodeRemoveSubscription,
+  firstLevelWith,
   type QueueId,
   type RequestId,
   type Subscription,
@@ -26,6 +27,9 @@ import {
   type TopicChange,
   type TopicPlan,
 } from "./topic-plan.ts";
+
+/** A topic or one of its partitions. */
+type Holder = Pick<TopicEntry["entry"], "queueId" | "group">;
 
 /** A dead-letter queue that never exists. */
 const MISSING_QUEUE = `${SUBSCRIBER_PREFIX}missing`;
@@ -51,6 +55,12 @@ export class TopicOperator {
 
   run(): void {
     this.#context.keepActing(this.#client, (done) => this.#act(done));
+  }
+
+  /** Discards all waiting copies of a subscription in one partition of its topic. */
+  discard(topic: TopicEntry, subscription: Subscription, holder: Holder): Action {
+    return (next) =>
+      this.#context.call(this.#client, this.#discard(topic, subscription, holder), next);
   }
 
   #act(done: () => void): void {
@@ -90,7 +100,11 @@ export class TopicOperator {
       case "partition-topic":
         return repartition(this.#context, this.#client, { name, id, group });
       case "discard":
-        return this.#discard(topic, current);
+        return this.#discard(
+          topic,
+          current,
+          this.#client.random.pick<Holder>(topic.entry.partitions ?? [topic.entry]),
+        );
     }
   }
 
@@ -129,11 +143,11 @@ export class TopicOperator {
     );
   }
 
-  /** Discards all waiting copies of a subscription in one partition of its topic. */
-  #discard(topic: TopicEntry, { id: subscription }: Subscription): Request {
-    const { queueId, group } = this.#client.random.pick<
-      Pick<TopicEntry["entry"], "queueId" | "group">
-    >(topic.entry.partitions ?? [topic.entry]);
+  #discard(
+    topic: TopicEntry,
+    { id: subscription }: Subscription,
+    { queueId, group }: Holder,
+  ): Request {
     const before = Number.MAX_SAFE_INTEGER;
     const { operation, request } = this.#request(topic, (writer, { requestId }) =>
       encodeDiscardCopies(writer, { requestId, queueId, subscription, before }),
@@ -166,7 +180,18 @@ export class TopicOperator {
       isDeadLetterTrusted: !hasPolicies || random.chance(3, 4),
       createdBy: "sim",
       extra: new Map(),
+      copyPolicy: this.#drawCopyPolicy(),
     };
+  }
+
+  /** A few native subscriptions have no policy, like those from before feature level 10. */
+  #drawCopyPolicy(): SubscriptionSettings["copyPolicy"] {
+    const { random } = this.#client;
+    const { topics, catalogue } = this.#context;
+    const { native = 0 } = topics.rates;
+    if (native === 0 || !random.chance(native, 10_000)) return "drop";
+    const canKeep = catalogue.level >= firstLevelWith("keepsCopies");
+    return canKeep && random.chance(9, 10) ? "keep" : undefined;
   }
 
   #drawFilter(): string {

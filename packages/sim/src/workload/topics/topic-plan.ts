@@ -1,4 +1,5 @@
 /** The plan of the topic workload, as plain data. Rates are probabilities in 10,000. */
+import { managedNameOf } from "../managed-queues.ts";
 import type { BatchKeyRates } from "../plan.ts";
 
 /** The names of the topic workload's queues start with this, so that the checkers of other workloads skip them. */
@@ -38,6 +39,8 @@ export interface SubscriberPlan {
   readonly group: number;
   /** The longest pause of the queue's consumer between two receives. */
   readonly pauseMs: number;
+  /** Whether the queue has a managed dead-letter queue. The default is false. */
+  readonly hasManagedQueue?: boolean;
 }
 
 /** A topic. */
@@ -90,4 +93,14 @@ export interface TopicRates {
   readonly delayed?: number;
   readonly priority?: number;
   readonly ttl?: number;
+  /** A subscription is made through the native API, and so keeps its copies from feature level 10. The default is 0. */
+  readonly native?: number;
+}
+
+/** Returns the plans of the subscribed queues, followed by those of their managed queues. */
+export function queuesOf({ subscribers }: TopicsPlan): readonly SubscriberPlan[] {
+  const owners = subscribers.filter(({ hasManagedQueue }) => hasManagedQueue);
+  return subscribers.concat(
+    owners.map((owner) => ({ ...owner, name: managedNameOf(owner.name), maxMessages: 0 })),
+  );
 }

@@ -8,17 +8,20 @@ import { ClientDriver } from "../client-driver.ts";
 import type { Client } from "../context.ts";
 import { type PartitionsPlan, plainWorkload } from "../plan.ts";
 import { RequestIds } from "../request-ids.ts";
+import { blockedLanes } from "./blocked-lanes.ts";
 import { Consumer } from "./consumer.ts";
 import { Publisher } from "./publisher.ts";
 import { SubscriberOperator } from "./subscriber-operator.ts";
-import { type Action, TopicContext } from "./topic-context.ts";
+import { type Action, inSequence, TopicContext } from "./topic-context.ts";
 import { TopicOperator } from "./topic-operator.ts";
-import { SUBSCRIBER_PREFIX, type TopicsPlan } from "./topic-plan.ts";
+import { queuesOf, SUBSCRIBER_PREFIX, type TopicsPlan } from "./topic-plan.ts";
 
 const CREATION_LIMIT_MS = 120_000;
 const MIGRATION_POLL_MS = 50;
 /** A long backlog passes slowly through a short queue, so maximum lengths end after this much draining. */
 const LIFT_AFTER_MS = 1_500;
+/** How often the operators look for kept copies that cannot drain without them. */
+const REPAIR_EVERY_MS = 500;
 
 /** Controls the clients through the phases of a run, as `Workload` does. */
 export class TopicWorkload {
@@ -49,7 +52,7 @@ export class TopicWorkload {
     this.#topicOperator = new TopicOperator(context, this.#newClient());
     const length = topics.publishers;
     this.#publishers = Array.from({ length }, () => new Publisher(context, this.#newClient()));
-    this.#consumers = topics.subscribers.map(
+    this.#consumers = queuesOf(topics).map(
       (each) => new Consumer(context, this.#newClient(), each),
     );
   }
@@ -79,6 +82,7 @@ export class TopicWorkload {
     const context = this.#context;
     const client = this.#newClient();
     context.isWellBehaved = true;
+    if ((context.topics.rates.native ?? 0) > 0) this.#keepRepairing();
     context.later(LIFT_AFTER_MS, () => {
       for (const { name } of context.topics.subscribers) {
         const queue = context.findQueue(name);
@@ -138,6 +142,20 @@ export class TopicWorkload {
   /** A cluster that starts from old data must first migrate, and then may have to found its data groups. */
   get #canHaveTopics(): boolean {
     return !this.#context.writesOldData && this.#context.cluster.activeGroups.length > 1;
+  }
+
+  /** Kept copies wait until an operator repairs their queue or discards them. */
+  #keepRepairing(): void {
+    const context = this.#context;
+    context.later(REPAIR_EVERY_MS, () => {
+      const repairs = blockedLanes(context.cluster, context.catalogue).map((lane): Action => {
+        const planned = context.topics.subscribers.find(({ name }) => name === lane.queue);
+        if (lane.isDeadLetter || planned === undefined)
+          return this.#topicOperator.discard(lane.topic, lane.subscription, lane.holder);
+        return (next) => this.#subscriberOperator.repair(planned, next);
+      });
+      inSequence(repairs, () => this.#keepRepairing());
+    });
   }
 
   #startWhenMigrated(): void {

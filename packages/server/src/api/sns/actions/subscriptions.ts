@@ -46,6 +46,7 @@ export const subscribe: SnsAction = async ({ broker, context, identity }, input)
   const { subscription } = await broker.subscribe(context, topic, {
     queue,
     ifDifferent: "fail",
+    dropsCopies: true,
     ...settings,
     extra: {
       [WRITTEN_ARNS.topic]: arnToStore(

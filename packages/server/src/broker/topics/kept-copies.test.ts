@@ -1,0 +1,141 @@
+/** Tests that native subscriptions drop no copy, and that those of SNS do. */
+import { must } from "@kqueuey/base";
+import { encodePutSubscription, NO_REQUEST_ID } from "@kqueuey/queue";
+import { expect, test } from "vitest";
+import { bodiesOf, context, FIFO, message, numbered } from "../../../test/partition-bench.ts";
+import { PublishBench } from "../../../test/publish-bench.ts";
+import type { QueueAttributeChanges } from "../broker.ts";
+import { QueueCalls } from "../calls/queue-calls.ts";
+import type { SubscribeOptions } from "../topic-api.ts";
+import { TopicCatalogue } from "./topic-catalogue.ts";
+
+/** A full lane overflows at 2 copies, and any lane refuses publishes at 4. */
+const LIMITS = { extra: { "kqueuey.backlogLimits": "2,4" } };
+const SHORT = { jobs: { maxMessages: 1 } };
+const SHORT_WITH_ATTEMPTS = { jobs: { maxMessages: 1, attempts: 5 } };
+const LARGE = "x".repeat(2_000);
+
+async function open(attributes: QueueAttributeChanges, options: Partial<SubscribeOptions> = {}) {
+  const bench = new PublishBench();
+  await bench.create("q", attributes);
+  await bench.createTopic("t", LIMITS);
+  await bench.subscribe("t", "q", options);
+  const stats = async () => (await bench.describeTopic("t")).stats;
+  /** Gives the courier time after each publish. */
+  const publish = async (bodies: readonly string[]): Promise<void> => {
+    for (const body of bodies) {
+      await bench.publishEach("t", [body]);
+      bench.cluster.advance(200);
+    }
+  };
+  return { bench, stats, publish };
+}
+
+async function drainWithoutLimit(bench: PublishBench, queue = "q"): Promise<string[]> {
+  await bench.set(queue, { jobs: { maxMessages: 0 } });
+  bench.awaitTransfers();
+  return bodiesOf(await bench.drain(queue));
+}
+
+test("the excess of a full queue becomes its dead letters, which can be redriven after unsubscribing", async () => {
+  const { bench, stats, publish } = await open(SHORT_WITH_ATTEMPTS);
+  await publish(numbered("m", 8));
+  expect(await stats()).toMatchObject({ deadLettered: 5, dropped: 0, backlog: { count: 2 } });
+  expect((await bench.describeTopic("t")).subscriptions[0]?.deadLetterQueue).toBeUndefined();
+  await bench.unsubscribe("t", "q");
+  const first = await drainWithoutLimit(bench);
+  bench.awaitRemovals();
+  await bench.run((api) => api.startMoveTask(context(), "q.dead", { source: "q" }));
+  bench.cluster.advance(2_000);
+  expect([...first, ...bodiesOf(await bench.drain("q"))].sort()).toEqual(numbered("m", 8));
+});
+
+test("a full queue without a dead-letter queue refuses publishes until it gets one", async () => {
+  const { bench, stats, publish } = await open(SHORT);
+  await publish(numbered("m", 5));
+  await expect(publish(["late"])).rejects.toMatchObject({ code: "THROTTLED" });
+  await bench.set("q", { jobs: { attempts: 5 } });
+  bench.cluster.advance(1_000);
+  await publish(["late"]);
+  expect(await stats()).toMatchObject({ published: 6, deadLettered: 3, dropped: 0 });
+});
+
+test("a full FIFO queue keeps its order instead of using its managed queue", async () => {
+  const bench = new PublishBench();
+  await bench.create("q.fifo", { ...FIFO, ...SHORT_WITH_ATTEMPTS });
+  await bench.createTopic("t.fifo", { ...LIMITS, contentBasedDeduplication: true });
+  await bench.subscribe("t.fifo", "q.fifo");
+  const publish = (body: string) => bench.publish("t.fifo", [message(body, { groupId: "g" })]);
+  for (const body of numbered("m", 5)) await publish(body);
+  bench.cluster.advance(5_000);
+  await expect(publish("late")).rejects.toMatchObject({ code: "THROTTLED" });
+  expect(await drainWithoutLimit(bench, "q.fifo")).toEqual(numbered("m", 5));
+});
+
+test("a copy above the size limit waits until there is a dead-letter queue, and delays no other", async () => {
+  const { bench, stats, publish } = await open({ maximumMessageBytes: 1_024 });
+  await publish([LARGE, "small"]);
+  expect(bodiesOf(await bench.drain("q"))).toEqual(["small"]);
+  expect(await stats()).toMatchObject({ dropped: 0, backlog: { count: 1 } });
+  await bench.set("q", { jobs: { attempts: 5 } });
+  bench.awaitTransfers();
+  expect(await bench.receive("q.dead")).toMatchObject([{ deadLetterSource: "q" }]);
+});
+
+test("copies wait for a deleted queue without delaying the publisher, until the subscription ends too", async () => {
+  const { bench, publish } = await open({});
+  await bench.run((api) => api.deleteQueue(context(), "q"));
+  const startMs = bench.cluster.nowMs();
+  await bench.publishEach("t", ["a"]);
+  expect(bench.cluster.nowMs() - startMs).toBeLessThan(400);
+  await bench.create("q");
+  bench.awaitTransfers();
+  expect(bodiesOf(await bench.drain("q"))).toEqual(["a"]);
+
+  await bench.run((api) => api.deleteQueue(context(), "q"));
+  await publish(["b"]);
+  await bench.unsubscribe("t", "q");
+  bench.awaitRemovals();
+  expect((await bench.describeTopic("t")).stats).toMatchObject({ dropped: 1 });
+});
+
+test.each([false, true])(
+  "deleting a topic keeps the copies for a full queue (SNS: %s)",
+  async (dropsCopies) => {
+    const { bench, publish } = await open(SHORT, { dropsCopies });
+    await publish(numbered("m", 3));
+    await bench.deleteTopic("t");
+    bench.cluster.advance(20_000);
+    expect(await drainWithoutLimit(bench)).toEqual(numbered("m", 3));
+    bench.awaitRemovals();
+  },
+);
+
+test("an SNS subscription drops its overflow and uses no managed queue, until a native call renews it", async () => {
+  const { bench, stats, publish } = await open(SHORT_WITH_ATTEMPTS, { dropsCopies: true });
+  await publish(numbered("m", 5));
+  expect(await stats()).toMatchObject({ deadLettered: 0, dropped: 2 });
+  expect(await bench.subscribe("t", "q")).toMatchObject({ subscription: { keepsCopies: true } });
+  expect(await bench.subscribe("t", "q", { dropsCopies: true })).toMatchObject({ changed: false });
+  await publish(["renewed"]);
+  expect(await stats()).toMatchObject({ deadLettered: 1, dropped: 2 });
+});
+
+test.each([
+  ["uses the managed queue", SHORT_WITH_ATTEMPTS, { deadLettered: 3, dropped: 0 }],
+  ["never refuses a publish for a full queue", SHORT, { deadLettered: 0, dropped: 3 }],
+])("a subscription from before level 10 %s", async (_what, attributes, counts) => {
+  const { bench, stats, publish } = await open(attributes);
+  const stored = must(bench.metadata.subscriptions.ofQueue("q")[0], "the subscription");
+  const command = {
+    requestId: NO_REQUEST_ID,
+    queueId: stored.topicId,
+    expectedVersion: stored.version,
+    settings: { ...stored, copyPolicy: undefined },
+  };
+  const { node, host } = bench.cluster;
+  const catalogue = new TopicCatalogue(new QueueCalls(node.engine, host));
+  await bench.finish(catalogue.propose(context(), (to) => encodePutSubscription(to, command)));
+  await publish(numbered("m", 6));
+  expect(await stats()).toMatchObject(counts);
+});
