@@ -406,7 +406,7 @@ class PooledClient implements ClusterClient, MoveCalls {
   async listRedrives(name: string, given: CallOptions = {}): Promise<readonly MoveTask[]> {
     const options = checkOptions("listRedrives", given, CALL_RULES);
     const queue = await redriveQueueOf(this.#admin, checkQueueName(name), options);
-    return this.#admin.listMoveTasks(queue, options);
+    return this.#admin.listMoveTasks(queue, options, queue === name ? undefined : name);
   }
 
   async cancelRedrive(
@@ -416,7 +416,7 @@ class PooledClient implements ClusterClient, MoveCalls {
   ): Promise<{ readonly moved: number }> {
     const options = checkOptions("cancelRedrive", given, CALL_RULES);
     const queue = await redriveQueueOf(this.#admin, checkQueueName(name), options);
-    return this.cancelMoveTask(queue, taskId, options);
+    return this.#admin.cancelMoveTask(queue, taskId, options, queue === name ? undefined : name);
   }
 
   async purgeDeadLetters(name: string, given: CallOptions = {}): Promise<{ deleted: number }> {
@@ -445,8 +445,6 @@ class PooledClient implements ClusterClient, MoveCalls {
     given: CallOptions = {},
   ): Promise<{ readonly moved: number }> {
     const options = checkOptions("cancelMoveTask", given, CALL_RULES);
-    if (typeof taskId !== "string")
-      throw invalidValue("taskId", taskId, "a string: the id that redrive returned");
     return this.#admin.cancelMoveTask(checkQueueName(name), taskId, options);
   }
 

@@ -27,6 +27,7 @@ import { type Requirement, requires } from "../compatibility/requirements.ts";
 import { type CallOverrides, type ProtobufMethod, protobufCall } from "../rpc/protobuf-call.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
+import { invalidValue } from "../validation/arguments.ts";
 import { attributesMessage, attributesOf, newAttributesMessage } from "./attributes.ts";
 import { jobCountsOf } from "./job-details.ts";
 
@@ -196,8 +197,12 @@ export class Admin {
     return { taskId };
   }
 
-  async listMoveTasks(queue: string, options: CallOptions): Promise<readonly MoveTask[]> {
-    const { tasks } = await this.exchange("listMoveTasks", { queue }, options);
+  async listMoveTasks(
+    queue: string,
+    options: CallOptions,
+    source?: string,
+  ): Promise<readonly MoveTask[]> {
+    const { tasks } = await this.exchange("listMoveTasks", { queue, source }, options);
     return tasks.map(moveTaskOf);
   }
 
@@ -205,10 +210,13 @@ export class Admin {
     queue: string,
     taskId: string,
     options: CallOptions,
+    source?: string,
   ): Promise<{ moved: number }> {
+    if (typeof taskId !== "string")
+      throw invalidValue("taskId", taskId, "a string: the id that redrive returned");
     const { moved } = await this.exchange(
       "cancelMoveTask",
-      { queue, taskId, requestId: this.#ids.next() },
+      { queue, taskId, source, requestId: this.#ids.next() },
       options,
     );
     return { moved: Number(moved) };

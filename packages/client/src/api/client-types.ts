@@ -165,7 +165,10 @@ export interface ClusterClient extends AsyncDisposable {
     changes: WithDeadLetterQueue<QueueAttributeChanges>,
     options?: CallOptions,
   ): Promise<void>;
-  /** Deletes the queue and all its messages. */
+  /**
+   * Deletes the queue and all its messages. Rejects with `UNSAFE` while it is the dead-letter queue of another queue or
+   * of a subscription.
+   */
   deleteQueue(name: string, options?: CallOptions): Promise<void>;
   /** Deletes all messages that are in the queue now. */
   purgeQueue(name: string, options?: CallOptions): Promise<void>;
@@ -212,7 +215,7 @@ export interface ClusterClient extends AsyncDisposable {
    * from the same dead-letter queue. For one message, use {@link QueueHandle.redrive}.
    */
   redrive(name: string, options?: RedriveOptions): Promise<{ readonly taskId: string }>;
-  /** Returns the ten most recent redrives, newest first. Queues that share a dead-letter queue share this list. */
+  /** Returns the ten most recent redrives, newest first, without those of the queues that share its dead-letter queue. */
   listRedrives(name: string, options?: CallOptions): Promise<readonly MoveTask[]>;
   /** Cancels a running redrive and returns how many messages it moved. Those messages are not moved back. */
   cancelRedrive(

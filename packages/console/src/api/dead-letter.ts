@@ -1,5 +1,5 @@
 /** Determines which queue a dead-lettered message came from, why it failed, and where a redrive should move it. */
-import { describeExpiredLease, type PeekedMessage } from "@kqueuey/contract";
+import { describeExpiredLease, ownerOfManagedQueue, type PeekedMessage } from "@kqueuey/contract";
 
 /**
  * Returns a dead letter's source queue, or undefined for any other message. The cluster records the source when it
@@ -8,6 +8,15 @@ import { describeExpiredLease, type PeekedMessage } from "@kqueuey/contract";
  */
 export function sourceOf(message: PeekedMessage): string | undefined {
   return message.deadLetterSource ?? textAttribute(message, "DeadLetterSource");
+}
+
+/**
+ * Whether only a task can redrive this dead letter of the queue `holder`, because the cluster has not stored its source
+ * with it. The source of a topic's copy in a queue that the user has chosen is known only from its subscription.
+ */
+export function needsTaskToRedrive(letter: PeekedMessage, holder: string): boolean {
+  const isCopy = letter.lastFailure?.startsWith("the subscribed queue ") === true;
+  return letter.deadLetterSource === undefined || (isCopy && !ownerOfManagedQueue(holder));
 }
 
 /** Returns why the message failed, if a worker reported a reason or the lease of a dead letter expired. */

@@ -57,6 +57,13 @@ export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
       movesTo: ({ attributes }) => [attributes.deadLetter?.queue],
       sizeOf: queueTextBytes,
     }),
+    deleteQueue: guarded("deleteQueue", (context, queue, options) =>
+      broker.deleteQueue(context, queue, {
+        ...options,
+        seesQueue: authorizer.visibilityFilter(context),
+        seesTopic: authorizer.topicFilter(context),
+      }),
+    ),
     replaceText: guarded("replaceText", (...args) => broker.replaceText(...args), {
       sizeOf: ({ to }) => Buffer.byteLength(to),
     }),

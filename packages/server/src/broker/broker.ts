@@ -482,7 +482,17 @@ export interface Broker extends FindApi, InspectApi, JobApi, PublishApi, Samples
     queue: string,
     change: { readonly name: string; readonly from: string; readonly to: string },
   ): Promise<boolean>;
-  deleteQueue(context: CallContext, name: string): Promise<void>;
+  deleteQueue(
+    context: CallContext,
+    name: string,
+    options?: {
+      /** Makes the call fail with UNSAFE while the queue gets the dead letters of another queue or a subscription. */
+      readonly unlessInUse?: boolean;
+      /** Set by the guard. The error names only the queues and topics that the caller may see. */
+      readonly seesQueue?: ((queue: string) => boolean) | undefined;
+      readonly seesTopic?: (topic: string) => boolean;
+    },
+  ): Promise<void>;
   /** Returns false and does nothing if called within `intervalMs` of another purge that specified an interval. */
   purgeQueue(
     context: CallContext,
@@ -511,13 +521,17 @@ export interface Broker extends FindApi, InspectApi, JobApi, PublishApi, Samples
       readonly maySendTo?: (queue: string) => boolean;
     },
   ): Promise<{ readonly taskId: string }>;
-  /** Returns the ten most recent tasks, newest first. */
-  listMoveTasks(context: CallContext, queue: string): Promise<readonly MoveTask[]>;
-  /** Cancels a running task, or fails with TASK_NOT_FOUND. Messages that were already moved stay moved. */
+  /** Returns the ten most recent tasks, newest first. `source` leaves out those that select another queue. */
+  listMoveTasks(context: CallContext, queue: string, source?: string): Promise<readonly MoveTask[]>;
+  /**
+   * Cancels a running task, or fails with TASK_NOT_FOUND, also if the task selects a queue other than `source`.
+   * Messages that were already moved stay moved.
+   */
   cancelMoveTask(
     context: CallContext,
     queue: string,
     taskId: string,
+    source?: string,
   ): Promise<{ readonly moved: number }>;
   send(
     context: CallContext,

@@ -59,7 +59,7 @@ export function createEngineBroker(engine: NodeEngine, deps: EngineBrokerDeps): 
   });
   const broker: Broker = withCurrentMetadata(engine, {
     ...messageOperations(calls, deps),
-    ...operationsOf(new QueueOperations({ engine, host, settings, admin, pauses })),
+    ...operationsOf(new QueueOperations({ calls, engine, host, settings, admin, pauses })),
     ...operationsOf(new MessageExports(calls, settings)),
     ...operationsOf(new MessageImports(calls, deps)),
     ...operationsOf(new MoveTasks(calls)),

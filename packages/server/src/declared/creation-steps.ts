@@ -2,8 +2,10 @@
  * The steps that create the missing queues, schedules, topics and subscriptions of a declared file. A starting node and
  * the test cluster run the same steps. No step changes anything that exists.
  */
+
 import { type ErrorCode, FIFO_DEFAULTS, isFifoQueueName, KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext } from "../broker/broker.ts";
+import { checkIsNotOwnSource } from "../broker/queues/dead-letter-sources.ts";
 import type { Declarations, DeclaredQueue } from "./declarations.ts";
 import { type DeclaredSchedule, scheduleInputOf } from "./declared-schedule.ts";
 import type { DeclaredSubscription, DeclaredTopic } from "./declared-topic.ts";
@@ -18,6 +20,7 @@ export interface CreationDeps {
     | "putSchedule"
     | "createTopic"
     | "listTopics"
+    | "describeQueue"
     | "describeSubscription"
     | "subscribe"
   >;
@@ -77,6 +80,7 @@ async function createQueue(
   // A listing asks only group 0, and writes nothing. A name sorts before all others that start with it.
   const [first] = await broker.listQueues(context, { prefix: name, after: "", limit: 1 });
   if (first === name) return false;
+  await checkIsNotOwnSource(broker, context, name, declared);
   const attributes = isFifoQueueName(name) ? { fifo: FIFO_DEFAULTS, ...declared } : declared;
   const options = { attributes, extra: {}, tags: {}, isNative: true };
   return wasCreated(broker.createQueue(context, name, options), "QUEUE_EXISTS");

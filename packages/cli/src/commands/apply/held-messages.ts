@@ -36,14 +36,14 @@ export async function heldByQueue(
   };
 }
 
-/** Counts the copies that are dropped if one or all subscriptions of a topic end, which are those for full queues. */
+/** Counts the copies that are dropped if one or all subscriptions of a topic end, which are those for deleted queues. */
 export async function heldByTopic(
   deps: ClusterDeps,
   topic: string,
   queue?: string,
 ): Promise<HeldMessages> {
   const isDropped = (each: SubscriptionDescription): boolean =>
-    each.state === "full" && (queue === undefined || each.queue === queue);
+    each.state === "missing" && (queue === undefined || each.queue === queue);
   return { [WAITING]: await backlogOf(deps, topic, isDropped) };
 }
 

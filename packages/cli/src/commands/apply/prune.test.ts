@@ -75,7 +75,6 @@ const FILLS: Record<string, (client: ClusterClient) => Promise<unknown>> = {
     await client.queue("old.dead").send("a");
     await client.setQueueAttributes("old", { attempts: null });
   },
-  "waiting in a topic": (client) => client.topic("news").publishBatch(["a", "b"]),
 };
 
 test.each(Object.entries(FILLS))(
@@ -98,6 +97,37 @@ test.each(Object.entries(FILLS))(
     expect(await names()).not.toContain("old");
   },
 );
+
+test("prune ends the subscription of a full queue, which still gets its waiting copies", async () => {
+  const { prune, own } = await setUpPrune();
+  await own.topic("news").publishBatch(["a", "b"]);
+  expect((await prune("--yes")).code).toBe(0);
+  expect((await own.describeQueue("kept")).topics).toMatchObject({ waiting: { count: 1 } });
+});
+
+test("prune needs --discard to end a subscription whose copies wait for a deleted queue", async () => {
+  const { prune, own } = await setUpPrune();
+  await own.topic("news").subscribe("old");
+  await own.deleteQueue("old");
+  await own.topic("news").publish("a");
+  expect(await prune("--yes")).toMatchObject({
+    code: 5,
+    out: expect.stringContaining("it holds 1 message (1 waiting in a topic)"),
+  });
+  expect((await prune("--yes", "--discard")).code).toBe(0);
+});
+
+test.each([
+  ["a chain", { c: "b", b: "a" }],
+  ["a cycle", { a: "b", b: "c", c: "a", d: "a" }],
+])("prune deletes %s of dead-letter queues", async (_shape, targets) => {
+  const { prune, own, names } = await setUpPrune();
+  for (const name of ["a", "b", "c", "d"]) await own.createQueue(name);
+  for (const [name, queue] of Object.entries(targets))
+    await own.setQueueAttributes(name, { deadLetter: { queue, maximumReceives: 1 } });
+  expect(await prune("--yes")).toMatchObject({ code: 0, err: "" });
+  expect((await names()).filter((name) => /^[a-d]\b/.test(name))).toEqual([]);
+});
 
 test("prune counts the waiting copies of a queue, and fails while their topic is unavailable", async () => {
   const { prune, own, spy } = await setUpPrune({}, "queues: {}");

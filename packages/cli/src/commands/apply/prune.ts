@@ -1,8 +1,9 @@
 /**
  * The deletions of `kqueuey apply --prune`.
  *
- * Schedules and subscriptions go first, so that they send nothing more to the queues that follow. Topics go last,
- * because their waiting copies are counted for those queues. Messages are counted for the plan, and again immediately
+ * Schedules and subscriptions go first, so that they send nothing more to the queues that follow. A dead-letter queue
+ * follows its sources, because the cluster refuses to delete it before them. Topics go last, because their waiting
+ * copies are counted for the queues. Messages are counted for the plan, and again immediately
  * before each deletion. The cluster has no conditional deletion, so a message can still arrive between that count and
  * the deletion. The command therefore requires a confirmation even for empty queues.
  */
@@ -65,12 +66,13 @@ export async function planDeletions(
   const managed = await narrowToManaged(deps, inventory);
   checkDeadLetterQueues(declarations, managed);
   const kept = new Set([...subjectsOf(declarations)].map(subjectOf));
-  for (const [subject, reason] of usedByOthers(inventory, managed)) {
+  const declared = new Set(declarations.queues.map(({ name }) => name));
+  for (const [subject, reason] of usedByOthers(inventory, managed, declared)) {
     if (!kept.has(subjectOf(subject)))
       warn(`${subjectOf(subject)} is not deleted, because ${reason}`);
     kept.add(subjectOf(subject));
   }
-  const undeclared = [...resourcesOf(deps, managed)].filter(
+  const undeclared = [...resourcesOf(deps, managed, declared)].filter(
     ({ subject }) => !kept.has(subjectOf(subject)),
   );
   if (undeclared.length === 0) return [];
@@ -87,18 +89,48 @@ export async function planDeletions(
 function* usedByOthers(
   all: Inventory,
   managed: ManagedInventory,
+  declared: ReadonlySet<string>,
 ): Iterable<readonly [Subject, reason: string]> {
   const own = new Set(managed.queues.map(({ name }) => name));
   const usedBy = (queue: string): string =>
     `queue ${queue} uses it, and your access key does not manage that queue`;
+  const targets = deadLetterTargetsOf(all.queues);
+  const keep = (name: string, reason: string): (readonly [Subject, string])[] =>
+    [...chainFrom(name, targets)].flatMap((queue) =>
+      own.has(queue) && !declared.has(name)
+        ? [[{ queue }, queue === name ? reason : `it gets dead letters from ${name}`] as const]
+        : [],
+    );
   for (const { topic, queue, deadLetterQueue = "" } of [...managed.foreign.values()].flat()) {
     yield [{ topic }, usedBy(queue)];
-    if (own.has(deadLetterQueue)) yield [{ queue: deadLetterQueue }, usedBy(queue)];
+    yield* keep(ownerOfManagedQueue(deadLetterQueue) ?? deadLetterQueue, usedBy(queue));
   }
-  for (const { name, attributes } of all.queues) {
-    const queue = attributes.deadLetter?.queue ?? "";
-    if (!own.has(name) && own.has(queue)) yield [{ queue }, usedBy(name)];
+  for (const [name, queue] of targets) if (!own.has(name)) yield* keep(queue, usedBy(name));
+}
+
+/** Maps each queue to the dead-letter queue that the user has chosen for it, if that is another queue. */
+function deadLetterTargetsOf(queues: Inventory["queues"]): ReadonlyMap<string, string> {
+  const targets = new Map<string, string>();
+  for (const { name, attributes } of queues) {
+    const target = attributes.deadLetter?.queue ?? name;
+    if ((ownerOfManagedQueue(target) ?? target) !== name) targets.set(name, target);
   }
+  return targets;
+}
+
+/** Orders queues so that each precedes its dead-letter queue, unless the two are part of a cycle. */
+function sourcesFirst(queues: Inventory["queues"]): Inventory["queues"] {
+  const targets = deadLetterTargetsOf(queues);
+  const depthOf = (name: string): number => chainFrom(name, targets).size;
+  return queues.toSorted((one, other) => depthOf(other.name) - depthOf(one.name));
+}
+
+/** Returns a queue, followed by all queues that its dead letters can reach. */
+function chainFrom(name: string, targets: ReadonlyMap<string, string>): ReadonlySet<string> {
+  const chain = new Set([name]);
+  // The loop also visits the names that it adds.
+  for (const each of chain) chain.add(targets.get(each) ?? each);
+  return chain;
 }
 
 /** Throws UNSAFE if the plan would delete messages. */
@@ -151,6 +183,7 @@ function* subjectsOf({ queues, topics }: Declarations): Iterable<Subject> {
 function* resourcesOf(
   deps: ClusterDeps,
   { queues, topics, subscriptions }: Inventory,
+  declared: ReadonlySet<string>,
 ): Iterable<Resource> {
   const { client, signal } = deps;
   for (const { name: queue, schedules } of queues) {
@@ -170,14 +203,23 @@ function* resourcesOf(
     };
   }
   const byTarget = indexSubscriptions(subscriptions, targetsOf);
-  for (const { name: queue, attributes, jobs } of queues) {
+  const targets = deadLetterTargetsOf(queues);
+  for (const { name: queue, attributes, jobs } of sourcesFirst(queues)) {
     if (ownerOfManagedQueue(queue) !== undefined) continue;
     const sources = new Set(byTarget.get(queue)?.map(({ topic }) => topic));
     yield {
       subject: { queue },
       hasRecords: attributes.historyMs !== undefined || (jobs?.results ?? 0) > 0,
       count: () => heldByQueue(deps, queue, [...sources]),
-      remove: () => client.deleteQueue(queue, { signal }),
+      remove: async () => {
+        // No queue of a cycle can be deleted first, so its source gives up the policy. That source is deleted too.
+        const source = [...chainFrom(queue, targets)].find((each) => targets.get(each) === queue);
+        if (source !== undefined && !declared.has(source))
+          await client
+            .setQueueAttributes(source, { deadLetter: null }, { signal })
+            .catch(unlessMissing);
+        await client.deleteQueue(queue, { signal });
+      },
     };
   }
   for (const { name: topic } of topics) {

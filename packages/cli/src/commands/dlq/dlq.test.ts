@@ -1,7 +1,13 @@
 /** Tests the `kqueuey dlq` commands, and that the other commands show dead letters under their queue. */
+import { SQS } from "@aws-sdk/client-sqs";
 import type { ClusterClient } from "@kqueuey/client";
 import { expect, test, vi } from "vitest";
 import { type CommandLine, setUp } from "../../testing/command-line.ts";
+
+const OWN_POLICY = {
+  deadLetterTargetArn: "arn:aws:sqs:us-east-1:000000000000:q",
+  maxReceiveCount: 1,
+};
 
 /** Sends messages to an empty queue that allows one attempt, lets them fail, and returns their ids. */
 async function fail(t: CommandLine, queue: string, ...bodies: string[]): Promise<string[]> {
@@ -48,12 +54,13 @@ test("dlq list shows each dead-letter queue with its message count and oldest me
 
 test("dlq list of a queue shows the total, and says that the tables cover one page", async () => {
   const t = setUp();
-  await (await createOrders(t)).queue("failed").sendBatch(["a", "b", "c"]);
+  await createOrders(t);
+  await fail(t, "orders", "a", "b", "c");
   const { out } = await t.run("dlq", "list", "orders", "--limit", "2");
   expect(out).toMatch(/^showing 2 of 3 dead letters in failed\n/);
   const after = /--after (\d+)/.exec(out)?.[1] ?? "";
   expect((await t.run("dlq", "list", "orders", "--after", after)).out).toMatch(
-    /^showing 1 of 3 .* c\n$/s,
+    /^showing 1 of 3 .* c\b/s,
   );
   expect((await t.run("dlq", "list", "orders")).out).toMatch(/^3 dead letters of orders\n/);
 });
@@ -149,11 +156,11 @@ test("dlq delete keeps a message that is redriven while the command runs", async
 });
 
 test.each([
-  ["has no dead letters", ["--attempts", "off"]],
-  ["is its own dead-letter queue", ["--attempts", "1", "--dead-letter-queue", "q"]],
-])("dlq deletes nothing from a queue that %s", async (why, flags) => {
+  ["has no dead letters", {}],
+  ["is its own dead-letter queue", { RedrivePolicy: JSON.stringify(OWN_POLICY) }],
+])("dlq deletes nothing from a queue that %s", async (why, Attributes) => {
   const t = setUp();
-  await t.run("queue", "create", "q", ...flags);
+  await new SQS((await t.cluster()).sqs).createQueue({ QueueName: "q", Attributes });
   const { messageId } = await (await t.client()).queue("q").send("live");
   expect((await t.run("dlq", "purge", "q")).err).toContain(why);
   expect((await t.run("dlq", "delete", "q", messageId)).err).toContain(why);
@@ -314,6 +321,6 @@ test("dlq list adds up the partly searched messages of all its pages", async () 
   const failed = (await createOrders(t)).queue("failed");
   await failed.sendBatch(Array.from({ length: 20 }, () => "x".repeat(20_000)));
   await failed.sendBatch(Array.from({ length: 1_000 }, () => "gASVAQ=="));
-  const { out } = await t.run("dlq", "list", "orders", "--search", "needle", "--json");
+  const { out } = await t.run("dlq", "list", "failed", "--search", "needle", "--json");
   expect(JSON.parse(out)).toMatchObject({ messages: [], partlySearched: 1_020 });
 });

@@ -33,10 +33,7 @@ export function addTaskOptions(command: Command): Command {
     .option("--rate <count>", "messages per second: 1 to 100000", countParser(1, RATE_MAX))
     .option("--follow", "wait until the task ends, even in a script")
     .option("--no-follow", "return as soon as the task has started")
-    .option(
-      "--list",
-      "list the most recent tasks, also those of queues with the same dead-letter queue",
-    )
+    .option("--list", "list the most recent tasks")
     .option("--cancel <task>", "cancel a running task; messages already moved stay moved");
 }
 
@@ -63,17 +60,22 @@ export async function runTask(
 ): Promise<void> {
   const { signal } = context;
   const { list, cancel: taskId } = options;
+  const { store, source } = target;
   if (list === true) {
-    const tasks = await client.listMoveTasks(target.store, { signal });
+    const tasks = await (source === undefined
+      ? client.listMoveTasks(store, { signal })
+      : client.listRedrives(source, { signal }));
     print(context, options, {
       json: tasks,
       text: tasks.length === 0 ? "no tasks\n" : renderTasks(tasks),
     });
   } else if (taskId === undefined) await start(context, client, target, options);
   else {
-    const { moved } = await client.cancelMoveTask(target.store, taskId, { signal });
+    const { moved } = await (source === undefined
+      ? client.cancelMoveTask(store, taskId, { signal })
+      : client.cancelRedrive(source, taskId, { signal }));
     print(context, options, {
-      json: { queue: target.store, taskId, moved },
+      json: { queue: store, taskId, moved },
       text: `cancelled task ${taskId}, ${formatMessages(moved)} were moved\n`,
     });
   }

@@ -119,8 +119,8 @@ async function create(client: ClusterClient, given: Entry, earlier: string[]): P
       ),
     },
   });
-  earlier.push(queue);
   const target = earlier.filter((each) => each.endsWith(".fifo") === isFifo)[given.target];
+  earlier.push(queue);
   if (target !== undefined)
     await client.setQueueAttributes(queue, { deadLetter: { queue: target, maximumReceives: 3 } });
   for (const [key, { timing, policies, message, standardOnly }] of Object.entries(

@@ -9,7 +9,9 @@ export function addQueueDelete(parent: Command, context: CliContext): void {
   const command = parent
     .command("delete")
     .summary("delete a queue and its messages")
-    .description("Deletes a queue and all its messages, immediately and permanently.")
+    .description(
+      "Deletes a queue and all its messages, immediately and permanently. It refuses a queue that gets the dead letters of another queue or of a subscription.",
+    )
     .argument("<queue>", "queue name");
   addClusterOptions(addYesOption(command), [
     "kqueuey queue delete orders",

@@ -39,7 +39,7 @@ export const ADMINISTRATION_HANDLERS: Handlers<keyof typeof QueueService.method 
     },
     async deleteQueue(broker, caller, request) {
       const { queue, requestId } = request;
-      await broker.deleteQueue(contextFor(caller, queue, requestId), queue);
+      await broker.deleteQueue(contextFor(caller, queue, requestId), queue, { unlessInUse: true });
       return {};
     },
     async purgeQueue(broker, caller, request) {
@@ -50,13 +50,13 @@ export const ADMINISTRATION_HANDLERS: Handlers<keyof typeof QueueService.method 
     async startMoveTask(broker, caller, request) {
       return startMoveTask(broker, caller, request);
     },
-    async listMoveTasks(broker, caller, { queue }) {
-      const tasks = await broker.listMoveTasks(contextFor(caller, queue, ""), queue);
+    async listMoveTasks(broker, caller, { queue, source }) {
+      const tasks = await broker.listMoveTasks(contextFor(caller, queue, ""), queue, source);
       return { tasks: tasks.map(toMoveTask) };
     },
-    async cancelMoveTask(broker, caller, { queue, taskId, requestId }) {
+    async cancelMoveTask(broker, caller, { queue, taskId, source, requestId }) {
       const context = contextFor(caller, queue, requestId);
-      const { moved } = await broker.cancelMoveTask(context, queue, taskId);
+      const { moved } = await broker.cancelMoveTask(context, queue, taskId, source);
       return { moved: BigInt(moved) };
     },
     async pauseQueue(broker, caller, { queue, requestId }) {

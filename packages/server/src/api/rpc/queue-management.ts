@@ -1,4 +1,5 @@
 /** Validates the native calls that list, create, change, describe and redrive queues, and passes them to the broker. */
+
 import type { Limits } from "@kqueuey/contract";
 import {
   BASIC_SCALARS,
@@ -13,6 +14,7 @@ import {
   withScopeAdvice,
 } from "@kqueuey/contract";
 import type { Broker, QueueAttributeChanges, QueueDescription } from "../../broker/broker.ts";
+import { checkIsNotOwnSource } from "../../broker/queues/dead-letter-sources.ts";
 import { type Caller, checkQueueName, checkRange, contextFor } from "./caller.ts";
 import { checkTags } from "./tag-validation.ts";
 
@@ -57,7 +59,7 @@ export async function listQueues(
 }
 
 /** Creates a queue. */
-export function createQueue(
+export async function createQueue(
   broker: Broker,
   caller: Caller,
   request: {
@@ -71,7 +73,8 @@ export function createQueue(
   const { attributes, tags } = request;
   checkAttributes(request.queue, attributes);
   checkTags(tags);
-  return broker
+  await checkIsNotOwnSource(broker, context, request.queue, attributes);
+  return await broker
     .createQueue(context, request.queue, { attributes, extra: {}, tags, isNative: true })
     .catch(adviseOnScope(request.queue));
 }
@@ -92,6 +95,7 @@ export async function setQueueAttributes(
     const text = "fifo applies only to queues whose names end in .fifo: omit it";
     throw new KQueueyError("INVALID_ATTRIBUTE", text, { details: { attribute: "fifo" } });
   }
+  await checkIsNotOwnSource(broker, context, request.queue, request.attributes);
   await broker
     .setQueueAttributes(context, request.queue, { attributes: request.attributes, extra: {} })
     .catch(adviseOnScope(request.queue));

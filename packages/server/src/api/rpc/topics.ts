@@ -117,6 +117,10 @@ function fromSubscribeRequest(request: SubscribeRequest): SubscribeOptions {
     const text = `${queue} and the dead-letter queue ${deadLetterQueue} must both be FIFO queues or both be standard queues`;
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
+  if (deadLetterQueue === queue) {
+    const text = `queue ${queue} cannot be the dead-letter queue of its own subscription: omit the dead-letter queue, or name another`;
+    throw new KQueueyError("INVALID_ARGUMENT", text);
+  }
   const isRaw = !request.envelope;
   return { queue, filter, filterScope, deadLetterQueue, isRaw, ifDifferent: "update" };
 }

@@ -6,7 +6,13 @@
 import type { GroupId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { JobView, PeekOrder, QueueId } from "@kqueuey/queue";
-import { queueId as asQueueId, messageId, readBodyRecord, sequence } from "@kqueuey/queue";
+import {
+  queueId as asQueueId,
+  messageId,
+  readBodyRecord,
+  sequence,
+  subscribedQueueOf,
+} from "@kqueuey/queue";
 import {
   type InspectedMessage,
   type InspectResult,
@@ -309,7 +315,8 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
       receiveCount: view.receiveCount,
       groupId: read?.groupId,
       deduplicationId: read?.deduplicationId,
-      deadLetterSource: source && (await sources.get(source)),
+      deadLetterSource:
+        source === undefined ? subscribedQueueOf(view.failure) : await sources.get(source),
       publishId: publish && messageId(secret, asQueueId(publish.queue), sequence(publish.sequence)),
       isLost: read === undefined,
       lastFailure: view.failure === "" ? undefined : view.failure,

@@ -2,6 +2,7 @@
  * Searches a queue's messages by group and text. There is no index of texts, so a search filters the pages of ordinary
  * peeks, which leave the leader free for other work in between. It stops at a bound and returns a cursor.
  */
+import { ownerOfManagedQueue } from "@kqueuey/contract";
 import type { Host } from "../../host/host-port.ts";
 import type { PeekedMessage, PeekedPage, PeekQuery } from "../inspect-api.ts";
 import { MessageMatcher, SEARCHED_BODY_BYTES } from "./message-matcher.ts";
@@ -14,7 +15,10 @@ const RESPONSE_BYTES = 1_048_576;
 /** A search reads no further page once it has decoded this many bytes. */
 const DECODED_BYTES_MAX = 16_777_216;
 
-/** Serves a peek, with or without filters. `peek` may ignore them. `source` hides other queues' dead letters. */
+/**
+ * Serves a peek, with or without filters. `peek` may ignore them. `source` selects the dead letters of that queue,
+ * because a queue that the user has chosen for them may also hold those of others, and live messages.
+ */
 export async function searchMessages(
   host: Host,
   peek: (query: PeekQuery) => Promise<PeekedPage>,
@@ -22,14 +26,16 @@ export async function searchMessages(
   source?: string,
 ): Promise<PeekedPage> {
   const { search = "", groupId = "", limit } = query;
-  const isOwn = ({ deadLetterSource = source }: PeekedMessage): boolean =>
-    source === undefined || deadLetterSource === source;
+  const ownIn = (page: PeekedPage): readonly PeekedMessage[] =>
+    source === undefined || ownerOfManagedQueue(page.queue) === source
+      ? page.messages
+      : page.messages.filter((message) => sourceOf(message) === source);
   const isSearch = search !== "" || groupId !== "";
   const unfiltered = isSearch ? undefined : await peek(query);
-  if (unfiltered?.messages.every(isOwn) === true) return unfiltered;
+  if (unfiltered && ownIn(unfiltered).length === unfiltered.messages.length) return unfiltered;
   const matcher = search === "" ? undefined : new MessageMatcher(host, search);
-  const isCandidate = (message: PeekedMessage): boolean =>
-    isOwn(message) && (groupId === "" || message.groupId === groupId);
+  const candidatesIn = (page: PeekedPage): readonly PeekedMessage[] =>
+    ownIn(page).filter((message) => groupId === "" || message.groupId === groupId);
   const bodyBytes = Math.max(query.bodyBytes, search === "" ? 0 : SEARCHED_BODY_BYTES);
   const messages: PeekedMessage[] = [];
   let { after } = query;
@@ -38,12 +44,12 @@ export async function searchMessages(
   let bytes = 0;
   for (let pages = 1; ; pages++) {
     let page = await peek({ ...query, after, bodyBytes, limit: PAGE_SIZE });
-    let found = await selectMatches(page.messages.filter(isCandidate), matcher);
+    let found = await selectMatches(candidatesIn(page), matcher);
     const surplus = found.matches[limit - messages.length];
     // Only a peek can make a cursor, so a page with too many matches is read again up to the first surplus one.
     if (surplus !== undefined) {
       page = await peek({ ...query, after, bodyBytes, limit: page.messages.indexOf(surplus) });
-      found = await selectMatches(page.messages.filter(isCandidate), matcher);
+      found = await selectMatches(candidatesIn(page), matcher);
     }
     examined += page.messages.length;
     partlySearched += found.partlySearched;
@@ -58,6 +64,12 @@ export async function searchMessages(
       return { ...page, messages, ...(isSearch && { examined, partlySearched }) };
     after = page.nextAfter;
   }
+}
+
+/** The workers of early releases dead-lettered a message by sending a copy, which has its source in an attribute. */
+function sourceOf({ deadLetterSource, attributes }: PeekedMessage): string | undefined {
+  const declared = attributes.find(({ name }) => name === "DeadLetterSource")?.value;
+  return deadLetterSource ?? (declared && Buffer.from(declared).toString());
 }
 
 async function selectMatches(

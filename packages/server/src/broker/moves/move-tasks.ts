@@ -4,7 +4,7 @@
  */
 
 import { ByteWriter, equalBytes, type GroupId } from "@kqueuey/base";
-import { KQueueyError } from "@kqueuey/contract";
+import { KQueueyError, ownerOfManagedQueue } from "@kqueuey/contract";
 import type {
   CancelMoveCommand,
   MoveOutcome,
@@ -41,6 +41,7 @@ import {
   findDestinationName,
 } from "./move-destinations.ts";
 import { findSubscribedQueues } from "./redriven-subscriptions.ts";
+import { formatUuid, isOfOtherSource, parseUuid, taskIdOf } from "./task-ids.ts";
 
 type StartOptions = Parameters<Broker["startMoveTask"]>[2];
 
@@ -69,13 +70,14 @@ export class MoveTasks {
     const requestId = this.#calls.ids.make(context, "startMove", queue, (crc) =>
       contentOfValues(options, crc),
     );
-    // The task id is the request id of the starting call, so a retry yields the same task id.
+    // The task id derives from the request id of the starting call, so a retry yields the same task id.
     if (requestId.kind !== "hash")
       throw new KQueueyError(
         "INTERNAL",
         "the call has no request id to use as the task id: please report this bug",
       );
-    const taskId = requestId.hash;
+    const mayBeShared = ownerOfManagedQueue(queue) === undefined;
+    const taskId = taskIdOf(requestId.hash, mayBeShared ? options.source : undefined);
     const target = await this.#target(context, options.destination);
     const source = await this.#source(context, options.source);
     const subscribedQueues = await findSubscribedQueues(this.#calls, context, queue, options);
@@ -155,6 +157,7 @@ export class MoveTasks {
     caller: CallContext,
     queue: string,
     taskId: string,
+    source?: string,
   ): Promise<{ readonly moved: number }> {
     const bytes = parseUuid(taskId);
     if (bytes === undefined) {
@@ -162,6 +165,10 @@ export class MoveTasks {
         "INVALID_ARGUMENT",
         `${taskId} is not a valid task id: expected a UUID`,
       );
+    }
+    if (isOfOtherSource(bytes, source)) {
+      const text = `task ${taskId} does not redrive the dead letters of queue ${source}: cancel it on the queue for which it was started`;
+      throw new KQueueyError("TASK_NOT_FOUND", text);
     }
     return this.#calls.onCurrentQueue(caller, queue, async (location, context) => {
       await this.#calls.confirmPartitions(context, queue, location);
@@ -193,7 +200,11 @@ export class MoveTasks {
     return this.#command(context, { group, queue }, writer.view());
   }
 
-  listMoveTasks(context: CallContext, queue: string): Promise<readonly MoveTask[]> {
+  listMoveTasks(
+    context: CallContext,
+    queue: string,
+    source?: string,
+  ): Promise<readonly MoveTask[]> {
     return this.#calls.onQueue(context, queue, async (location) => {
       if (location.partitions !== undefined)
         await this.#calls.confirmLocation(context, queue, location);
@@ -202,7 +213,8 @@ export class MoveTasks {
       if (view?.isSealed === true) throw new OutdatedLocationError(queue);
       const storedNames = view?.extra.get(DESTINATION_NAMES_ATTRIBUTE) ?? "";
       const from = { context, group: location.group, storedNames };
-      return Promise.all(tasks.map((task) => this.#toMoveTask(from, task)));
+      const own = tasks.filter(({ taskId }) => !isOfOtherSource(taskId, source));
+      return Promise.all(own.map((task) => this.#toMoveTask(from, task)));
     });
   }
 
@@ -308,17 +320,4 @@ export class MoveTasks {
 function ignoreEnded(error: unknown): undefined {
   if (KQueueyError.is(error) && error.code === "TASK_NOT_FOUND") return undefined;
   throw error;
-}
-
-/** Formats 16 bytes as a UUID. */
-function formatUuid(bytes: Uint8Array): string {
-  const hex = Buffer.from(bytes).toString("hex");
-  const parts = [hex.slice(0, 8), hex.slice(8, 12), hex.slice(12, 16), hex.slice(16, 20)];
-  return [...parts, hex.slice(20)].join("-");
-}
-
-/** Parses a UUID. Returns undefined if `text` is not one. */
-function parseUuid(text: string): Uint8Array | undefined {
-  if (!/^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$/i.test(text)) return undefined;
-  return new Uint8Array(Buffer.from(text.replaceAll("-", ""), "hex"));
 }

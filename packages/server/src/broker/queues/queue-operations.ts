@@ -8,14 +8,17 @@ import { checkAccessPolicy, checkIsNotManaged } from "../attributes/attempts.ts"
 import { POLICY_ATTRIBUTE, withLocalPolicy } from "../attributes/local-policy.ts";
 import type { Broker, CallContext } from "../broker.ts";
 import { callEngine, unexpectedReply } from "../calls/engine-call.ts";
+import type { QueueCalls } from "../calls/queue-calls.ts";
 import { namingUnavailablePartition } from "../partitions/queue-partitions.ts";
 import type { ClusterSettings } from "../settings/cluster-settings.ts";
+import { checkHasNoSources } from "./dead-letter-sources.ts";
 import type { QueueAdmin } from "./queue-admin.ts";
 import type { QueuePauses } from "./queue-pauses.ts";
 
 /** Dependencies of `QueueOperations`. */
 export interface QueueOperationsDeps {
   readonly engine: NodeEngine;
+  readonly calls: QueueCalls;
   readonly host: Host;
   readonly settings: ClusterSettings;
   readonly admin: QueueAdmin;
@@ -91,8 +94,13 @@ export class QueueOperations {
     );
   }
 
-  deleteQueue(context: CallContext, name: string): Promise<void> {
-    return this.#change(name, this.#deps.admin.delete(context, name));
+  async deleteQueue(
+    context: CallContext,
+    name: string,
+    options: Parameters<Broker["deleteQueue"]>[2] = {},
+  ): Promise<void> {
+    if (options.unlessInUse) await checkHasNoSources(this.#deps.calls, context, name, options);
+    await this.#change(name, this.#deps.admin.delete(context, name));
   }
 
   purgeQueue(

@@ -97,6 +97,10 @@ export function redriveOneSource(suffix: string): Step {
     assert.deepEqual([task?.status, task?.moved, task?.toMove], ["completed", 2, 2]);
     assert.deepEqual(await textsIn(ours, "all"), ["d1", "d3"]);
     assert.deepEqual(await textsIn(shared, "all"), ["d0", "d2"]);
+    assert.deepEqual(await client.listRedrives(theirs), []);
+    await assert.rejects(client.deleteQueue(shared), { code: "UNSAFE" });
+    const ownPolicy = { deadLetter: { queue: ours, maximumReceives: 1 } };
+    await assert.rejects(client.setQueueAttributes(ours, ownPolicy), { code: "INVALID_ATTRIBUTE" });
     for (const name of [ours, theirs, shared]) await client.deleteQueue(name);
   });
 }

@@ -16,6 +16,8 @@ interface Subscription {
   readonly queue: string;
   settings: Settings;
   hasEnded: boolean;
+  /** Whether the native API has made or renewed it. */
+  keepsCopies: boolean;
   readonly backlog: (Copy & { readonly expires: boolean })[];
 }
 
@@ -32,10 +34,18 @@ export class CopyLedger {
     return this.#select(topic, queue)[0]?.settings;
   }
 
-  subscribe(topic: string, queue: string, settings: Settings): void {
+  /** Whether a subscription has this dead-letter queue, so that the native API refuses to delete it. */
+  isDeadLetterQueue(queue: string): boolean {
+    return this.#subscriptions.some(
+      ({ settings, hasEnded }) => settings.deadLetterQueue === queue && !hasEnded,
+    );
+  }
+
+  subscribe(topic: string, queue: string, settings: Settings, isNative = false): void {
     const [existing] = this.#select(topic, queue);
-    if (existing !== undefined) existing.settings = settings;
-    else this.#subscriptions.push({ topic, queue, settings, hasEnded: false, backlog: [] });
+    const changes = { settings, keepsCopies: isNative || existing?.keepsCopies === true };
+    if (existing !== undefined) Object.assign(existing, changes);
+    else this.#subscriptions.push({ topic, queue, hasEnded: false, backlog: [], ...changes });
   }
 
   /** Ends the subscription of one queue, or all subscriptions of the topic. */
@@ -43,9 +53,11 @@ export class CopyLedger {
     for (const subscription of this.#select(topic, queue)) subscription.hasEnded = true;
   }
 
-  /** Empties a backlog, and returns its former length. */
+  /** Empties the backlogs of a queue, including those of ended subscriptions, and returns their former length. */
   discard(topic: string, queue: string): number {
-    return this.#select(topic, queue).flatMap(({ backlog }) => backlog.splice(0)).length;
+    return this.#subscriptions
+      .filter((each) => each.topic === topic && each.queue === queue)
+      .flatMap(({ backlog }) => backlog.splice(0)).length;
   }
 
   /** Records a confirmed publish. A message with a key is a duplicate if it got the id of an earlier one. */
@@ -64,25 +76,27 @@ export class CopyLedger {
     this.deliver();
   }
 
-  /** Delivers, dead-letters or drops each backlog that no longer waits for a full queue. Returns true if any moved. */
+  /** Delivers, dead-letters or drops each backlog that need not wait any longer. Returns true if any moved. */
   deliver(): boolean {
     let hasMoved = false;
-    for (const { queue, settings, hasEnded, backlog } of this.#subscriptions) {
-      const isFull = this.fullQueues.has(queue);
-      if (backlog.length === 0 || (isFull && !hasEnded)) continue;
-      const target = isFull || !this.queues.has(queue) ? settings.deadLetterQueue : queue;
+    for (const { queue, settings, hasEnded, keepsCopies, backlog } of this.#subscriptions) {
+      if (backlog.length === 0 || this.fullQueues.has(queue)) continue;
+      const target = this.queues.has(queue) ? queue : settings.deadLetterQueue;
+      if (keepsCopies && !hasEnded && !this.queues.has(target ?? "")) continue;
       // A time to live ends before the next step, and does not apply to a dead letter.
       const copies = backlog.splice(0).filter(({ expires }) => !expires || target !== queue);
       this.queues.get(target ?? "")?.push(...copies);
       hasMoved = true;
     }
-    this.#subscriptions = this.#subscriptions.filter(({ hasEnded }) => !hasEnded);
+    this.#subscriptions = this.#subscriptions.filter(
+      ({ hasEnded, backlog }) => !hasEnded || backlog.length > 0,
+    );
     return hasMoved;
   }
 
   #select(topic: string, queue?: string): Subscription[] {
     return this.#subscriptions.filter(
-      (each) => each.topic === topic && each.queue === (queue ?? each.queue),
+      (each) => each.topic === topic && each.queue === (queue ?? each.queue) && !each.hasEnded,
     );
   }
 }

@@ -46,7 +46,7 @@ export function subscribe({ topic, queue }: Route, given: Settings): Step {
       const named = settings.filter && FILTERS[settings.filter];
       const options = { ...settings, filter: named?.filter, filterScope: named?.filterScope };
       const result = await client.topic(topic).subscribe(queue, options);
-      copies.subscribe(topic, queue, settings);
+      copies.subscribe(topic, queue, settings, true);
       return result;
     }),
   );

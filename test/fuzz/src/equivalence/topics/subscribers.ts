@@ -1,10 +1,11 @@
 /** The steps of topic programs that act on queues. Each keeps the caller's ledger up to date. */
-import { deepStrictEqual } from "node:assert";
-import { isFifoQueueName } from "@kqueuey/contract";
+import { deepStrictEqual, strictEqual } from "node:assert";
+import { isFifoQueueName, KQueueyError } from "@kqueuey/contract";
 import type { Message } from "../../../../../packages/client/src/index.ts";
 import type { Caller } from "../caller.ts";
 import { inPromisedOrder } from "../freedoms.ts";
 import { observeDelivery } from "../generators/messages.ts";
+import { callSqs } from "../generators/sqs-calls.ts";
 import { REFERENCE } from "../layouts.ts";
 import { callText, type Step, step } from "../step.ts";
 import { ROUND_MS } from "../timing.ts";
@@ -15,20 +16,29 @@ const FIFO = { deduplicationScope: "messageGroup", contentBasedDeduplication: fa
 
 /** A step that creates a queue, unless it exists. */
 export function createQueue(queue: string): Step {
-  return step(callText("createQueue", queue), async ({ client, copies }) => {
+  return step(callText("createQueue", queue), async (caller) => {
+    const { client, copies } = caller;
     if (copies.queues.has(queue)) return;
     await client.createQueue(queue, { attributes: isFifoQueueName(queue) ? { fifo: FIFO } : {} });
     copies.queues.set(queue, []);
+    await awaitBacklogs(caller);
   });
 }
 
-/** A step that deletes a queue with the copies that it has. */
+/** A step that deletes a queue with the copies that it has. Only SQS deletes the dead-letter queue of a subscription. */
 export function deleteQueue(queue: string): Step {
   return step(callText("deleteQueue", queue), async (caller) => {
-    await caller.client.deleteQueue(queue);
+    const refusal = await caller.client.deleteQueue(queue).catch((error: unknown) => {
+      if (KQueueyError.is(error) && error.code === "UNSAFE") return error.message;
+      throw error;
+    });
+    if (caller.deployment.layout === REFERENCE)
+      strictEqual(refusal !== undefined, caller.copies.isDeadLetterQueue(queue));
+    if (refusal !== undefined) await callSqs(caller, "DeleteQueue", { QueueUrl: queue });
     caller.copies.queues.delete(queue);
     caller.copies.fullQueues.delete(queue);
     await awaitBacklogs(caller);
+    return refusal;
   });
 }
 
