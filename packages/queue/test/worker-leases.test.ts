@@ -1,4 +1,4 @@
-/** Tests claims, suspects, interruptions and the grace after an outage. A restore from a checkpoint follows each entry. */
+/** Tests claims, suspects, interruptions and graces. Every entry is followed by a restore from a checkpoint. */
 import { must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { KEEP_DEADLINE, KEEP_DEADLINE_STOPPING } from "../src/format/commands/job-commands.ts";

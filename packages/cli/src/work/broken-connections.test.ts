@@ -50,7 +50,8 @@ async function start(
         });
       }),
   );
-  const { signal } = new AbortController();
+  const stopping = new AbortController();
+  const { signal } = stopping;
   const common = { stopping: signal, log: ignore, nowMs: () => 0 };
   const options = { headers: {}, jobTimeoutMs: undefined, ...common };
   const application = new HttpApplication(new URL("http://application.invalid"), options);
@@ -64,6 +65,7 @@ async function start(
   const queue = client.queue("q");
   const worker = queue.work(handle, {
     concurrency,
+    signal,
     stopTimeoutMs: 0,
     onError: ignore,
     ...{ [APPLICATION_CRASHES]: application.crashes },
@@ -77,7 +79,7 @@ async function start(
       if (available + inFlight + delayed === 0) return;
     }
   };
-  return { kq, client, queue, worker, requests, crash, drained, deadLetters };
+  return { kq, client, queue, worker, requests, crash, drained, deadLetters, stopping };
 }
 
 describe.each([
@@ -121,6 +123,46 @@ test("a suspect does not run beside a crashing job that has further attempts", a
   await drained();
   expect([await deadLetters(), worker.stats().completed]).toEqual([["poison"], 1]);
 });
+
+test("a repeat does not wait for a long job for which a suspect is waiting", async () => {
+  const { kq, queue, worker, requests, crash } = await start({ attempts: 3 }, 60_000);
+  worker.pause();
+  // Both jobs are redelivered in this order, and only the second is on its last attempt.
+  await queue.sendBatch(["long", "suspect"]);
+  const [long, suspect] = await queue.receive({ maxMessages: 2 });
+  await suspect?.release();
+  for (const message of [long, ...(await queue.receive())]) await message?.release();
+  await queue.send("other");
+  worker.resume();
+  await kq.until(() => requests.size === 3);
+  crash();
+  await kq.advance("1s");
+  expect(requests.size).toBe(2);
+});
+
+test.each([undefined, 2])(
+  "a connection that breaks during a shutdown is an interruption, of which ten are free (batches of %s)",
+  async (maxMessages) => {
+    const { kq, queue, worker, requests, crash, stopping, drained, deadLetters } = await start(
+      { attempts: 1 },
+      60_000,
+      maxMessages,
+    );
+    worker.pause();
+    await queue.send("job");
+    for (let count = 0; count < 10; count++) {
+      const earlier = queue.work(() => new Promise(ignore), { stopTimeoutMs: 0 });
+      await kq.until(() => earlier.stats().running === 1, "1m");
+      void earlier.stop();
+    }
+    worker.resume();
+    await kq.until(() => requests.size === 1, "1m");
+    stopping.abort("SIGTERM");
+    crash();
+    await drained();
+    expect(await deadLetters()).toEqual(["job"]);
+  },
+);
 
 test("a waiting suspect occupies no handler", async () => {
   const { kq, queue, requests, crash } = await start({ attempts: 1 }, 20_000);

@@ -2,17 +2,9 @@
  * Tests dead-lettering by a worker: on current clusters, which move the message atomically, and on older clusters,
  * where the client sends a copy and deletes the original.
  */
-import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
-import {
-  beginFrame,
-  decodeFrame,
-  FRAME_KIND,
-  StreamWelcomeSchema,
-  WireWriter,
-} from "@kqueuey/contract";
 import { expect, test } from "vitest";
+import { atFeatureLevel } from "../../test/older-transport.ts";
 import type { StandardSchema } from "../api/standard-schema.ts";
-import type { Transport } from "../api/transport.ts";
 import type { WorkOptions } from "../api/types.ts";
 import { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { createClient, DeadLetter } from "../index.ts";
@@ -22,37 +14,13 @@ import { DeadLetters } from "./dead-letters.ts";
 async function start({ maximumReceives = 5, isOld = false } = {}) {
   const kq = await startTestCluster();
   const { endpoints, transport } = kq;
-  const client = isOld ? createClient({ endpoints, transport: older(transport) }) : kq.client();
+  const client = isOld
+    ? createClient({ endpoints, transport: atFeatureLevel(transport, 0) })
+    : kq.client();
   await client.createQueue("dead");
   const deadLetter = { queue: "dead", maximumReceives };
   await client.createQueue("jobs", { attributes: { deadLetter } });
   return { kq, client, jobs: client.queue("jobs"), dead: client.queue("dead") };
-}
-
-/** Wraps a transport so that nodes report feature level 0, like a cluster created by an older version. */
-function older(transport: Transport): Transport {
-  const writer = new WireWriter();
-  const withoutLevel = (bytes: Uint8Array): Uint8Array => {
-    const { kind, requestId, payloadStart } = decodeFrame(bytes);
-    if (kind !== FRAME_KIND.welcome) return bytes;
-    const welcome = fromBinary(StreamWelcomeSchema, bytes.subarray(payloadStart));
-    beginFrame(writer, { requestId, kind });
-    const older = create(StreamWelcomeSchema, { ...welcome, featureLevel: 0 });
-    writer.raw(toBinary(StreamWelcomeSchema, older));
-    return writer.take();
-  };
-  return {
-    timers: transport.timers,
-    random: () => transport.random(),
-    stuckCalls: (change) => transport.stuckCalls?.(change),
-    connect: (url, events) =>
-      transport.connect(url, {
-        opened: () => events.opened(),
-        ponged: () => events.ponged(),
-        closed: (reason) => events.closed(reason),
-        received: (bytes) => events.received(withoutLevel(bytes)),
-      }),
-  };
 }
 
 test("a message whose handler throws DeadLetter skips its retries, keeps the reason and can be redriven", async () => {

@@ -19,7 +19,7 @@ import {
   STANDARD_TOPIC,
   SUBSCRIPTION_DEAD_LETTERS,
 } from "./topics.ts";
-import { CLAIMS, CRASHES, ORDERED_COMPLETIONS, OUTBOX_ORDER } from "./workers.ts";
+import { CLAIMS, CRASHES, INTERRUPTIONS, ORDERED_COMPLETIONS, OUTBOX_ORDER } from "./workers.ts";
 
 type Features = Readonly<Record<string, Feature>>;
 
@@ -55,6 +55,7 @@ export const FEATURES: Features = {
   "batch-cap": BATCH_CAP,
   claims: CLAIMS,
   crashes: CRASHES,
+  interruptions: INTERRUPTIONS,
   completions: ORDERED_COMPLETIONS,
   "outbox-order": OUTBOX_ORDER,
   backlog: FIFO_TOPIC,

@@ -51,6 +51,33 @@ export const CRASHES: Feature = {
   },
 };
 
+/** From feature level 10: a job that has had ten interruptions, and one that is leased to a stopping worker. */
+export const INTERRUPTIONS: Feature = {
+  async write(instance) {
+    const { client, name, url } = instance;
+    await client.createQueue(name, { attributes: { attempts: 1 } });
+    await client.queue(name).send("flagged");
+    const receiptHandle = handleOf(await receiveAsWorker(instance));
+    const entries = [{ receiptHandle, keepDeadline: true, claim: true, stopping: true }];
+    await callWithRetries(url, "QueueService/Extend", { queue: name, entries });
+    await client.queue(name).send("interrupted");
+    for (let count = 0; count < 10; count++) await interrupt(instance);
+    return [receiptHandle];
+  },
+
+  async check(instance) {
+    const { client, name, notes, isRestored } = instance;
+    const queue = client.queue(name);
+    // A restore has ended the flagged lease, so that message is the first in the queue.
+    if (isRestored) await (await takeOne(queue)).ack();
+    await interrupt(instance);
+    assert.deepEqual(textsOf(await drain(client.queue(`${name}.dead`), 1)), ["interrupted"]);
+    if (isRestored) return;
+    await queue.extend(notes, 1);
+    assert.deepEqual(textsOf(await drain(queue, 1)), ["flagged"]);
+  },
+};
+
 /** Completions without their results, which name their predecessors because their follow-up messages share slots. */
 export const ORDERED_COMPLETIONS: Feature = {
   async write({ client, name, url }) {
@@ -108,6 +135,11 @@ function receiveAsWorker({ name, url }: Instance): Promise<unknown> {
     claimsLastAttempts: true,
     requestId: crypto.randomUUID(),
   });
+}
+
+async function interrupt(instance: Instance): Promise<void> {
+  const entries = [{ receiptHandle: handleOf(await receiveAsWorker(instance)), interrupted: true }];
+  await callWithRetries(instance.url, "QueueService/Release", { queue: instance.name, entries });
 }
 
 function handleOf(response: unknown): string {

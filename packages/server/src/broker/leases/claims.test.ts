@@ -1,4 +1,4 @@
-/** Tests claims and crashes between nodes. */
+/** Tests claims, crashes and interruptions between nodes. */
 import { LEVEL_MAX, LEVEL_MIN, must } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
@@ -46,3 +46,42 @@ test.each([LEVEL_MIN, LEVEL_MAX])(
     }
   },
 );
+
+test("a level that counts no interruptions refuses to flag a lease or to release it as interrupted", async () => {
+  const bench = new JobBench({ nodes: 3, pinnedLevel: 9 });
+  await bench.create("q");
+  await bench.sendOne("q", "job");
+  const { receiptHandle } = must((await bench.receive("q", OPTIONS))[0], "a message");
+  const flag = {
+    receiptHandle,
+    visibilityTimeoutMs: 0,
+    keepsDeadline: true,
+    isStopping: true,
+  } as const;
+  const release = { receiptHandle, delayMs: 0, isInterrupted: true } as const;
+  const refusal = { code: "UNSUPPORTED" };
+  await expect(bench.run((broker) => broker.extend(context(), "q", [flag]))).rejects.toMatchObject(
+    refusal,
+  );
+  await expect(
+    bench.run((broker) => broker.release(context(), "q", [release])),
+  ).rejects.toMatchObject(refusal);
+});
+
+test("an interruption that is also postponed, final or a hold fails alone", async () => {
+  const bench = new JobBench({ nodes: 3 });
+  await bench.create("q");
+  await bench.sendOne("q", "job");
+  const { receiptHandle } = must((await bench.receive("q", OPTIONS))[0], "a message");
+  const entries = [{ isPostponed: true }, { isFinal: true }, { holdGroupMs: 1 }, {}].map(
+    (options) => ({ receiptHandle, delayMs: 60_000, isInterrupted: true as const, ...options }),
+  );
+  const invalid = { ok: false, error: { code: "INVALID_ARGUMENT" } };
+  expect(await bench.run((broker) => broker.release(context(), "q", entries))).toMatchObject([
+    invalid,
+    invalid,
+    invalid,
+    { effective: true },
+  ]);
+  expect(await bench.receive("q", OPTIONS)).toMatchObject([{ receiveCount: 1 }]);
+});

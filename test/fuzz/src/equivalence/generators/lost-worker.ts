@@ -7,8 +7,12 @@ import { DURATIONS } from "../timing.ts";
 
 const LEASE = { visibilityTimeoutMs: DURATIONS.lease[0] };
 const OPTIONS = { maxMessages: 1_000, waitMs: 0, claimsLastAttempts: true, ...LEASE };
+const STOPPING = { keepsDeadline: true, isStopping: true, ...LEASE } as const;
 
-/** A step that receives all messages as a worker, claims those whose body ends in an odd byte, and lets all expire. */
+/**
+ * A step that receives all messages as a worker, claims those whose body ends in an odd byte, flags half of those as a
+ * stopping worker does, and lets all expire.
+ */
 export function loseWorker(queue: string): Step {
   return step(callText("loseWorker", queue), async ({ deployment, node }) => {
     // These calls bypass the client, so nothing would retry them.
@@ -34,10 +38,18 @@ export function loseWorker(queue: string): Step {
       delivery.written();
       if (messages.length === 0) return inPromisedOrder(queue, observed);
       if (claims.length > 0) await deployment.operation(node, "extend")(context, queue, claims);
+      const flags = messages
+        .filter(isFlagged)
+        .map(({ receiptHandle }) => ({ receiptHandle, ...STOPPING }));
+      if (flags.length > 0) await deployment.operation(node, "extend")(context, queue, flags);
     }
   });
 }
 
 function isClaimed({ body }: ReceivedMessage): boolean {
   return (body.at(-1) ?? 0) % 2 === 1;
+}
+
+function isFlagged({ body }: ReceivedMessage): boolean {
+  return (body.at(-1) ?? 0) % 4 === 1;
 }
