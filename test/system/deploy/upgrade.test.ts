@@ -7,15 +7,16 @@ import { until } from "../harness/until.ts";
 import { requireTool } from "../tools/cache.ts";
 import { TOOLS } from "../tools/catalogue.ts";
 import { run } from "../tools/run.ts";
+import { releaseOf } from "../versions/releases.ts";
 import { ControlPlane } from "./control-plane.ts";
 import { OPEN } from "./manifests.ts";
 
 const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
 const CHART = "deploy/helm/kqueuey";
 /** Release 0.2.0, whose chart used the release's name as the cluster id. */
-const EARLIER_COMMIT = "ac25d5c";
+const EARLIER_COMMIT = releaseOf("0.2.0").commit;
 /** Release 1.3.0, whose chart needed no choice of authentication and had no NetworkPolicy. */
-const OPEN_COMMIT = "ea9ffef5b";
+const OPEN_COMMIT = releaseOf("1.3.0").commit;
 const PODS = ["orders-0", "orders-1", "orders-2"];
 const POD_SPEC = "{.spec.template.spec}";
 const NO_CHOICE = "choose how clients authenticate";

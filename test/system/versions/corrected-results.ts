@@ -13,6 +13,11 @@ type Correction = readonly [count: number, earlier: string, current: string];
 /** Corrections, by the path of the test file. */
 export type Corrections = Readonly<Record<string, readonly Correction[]>>;
 
+const ATTRIBUTE_TRANSCRIPT = new URL(
+  "../../../packages/client/testdata/attributes/client.txt",
+  import.meta.url,
+);
+
 /** The corrections of the previous release's tests. A new release starts without any. */
 export const CORRECTIONS: Corrections = {
   // A new queue has attempts, and thus a managed dead-letter queue.
@@ -45,6 +50,10 @@ export const CORRECTIONS: Corrections = {
       "expect(warn.mock.calls.map(([text]) => text)).toEqual(",
       "expect(warn.mock.calls.map(([text]) => text)).not.toEqual(",
     ],
+  ],
+  // The transcript of attributes has the new defaults and errors.
+  "admin/attribute-cases.test.ts": [
+    [1, "../../testdata/attributes/client.txt", ATTRIBUTE_TRANSCRIPT.href],
   ],
   // A job that a shutdown cuts short uses no attempt, and has no failure.
   "worker/handler-results.test.ts": [

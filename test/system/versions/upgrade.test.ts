@@ -94,7 +94,7 @@ test("a cluster of the previous release loses no message under load when it is u
   );
 });
 
-/** Makes the current version write state that the previous release must read, both from checkpoints and from the log. */
+/** Makes the current version write state that the previous release must read from checkpoints and from the log. */
 async function writeCurrentState(
   cluster: Cluster,
   client: ClusterClient,
