@@ -80,22 +80,16 @@ test("the results of finished jobs do not wait for the next job's computation", 
   for (const id of ids) await expect.poll(() => queue.result(id)).toMatchObject({ status: "done" });
 });
 
-test.each([
-  { attempts: 1, next: 1 },
-  { attempts: 3, next: 2 },
-])(
-  "an exit during stop() follows the rule of a graceful shutdown (attempts: $attempts)",
-  async ({ attempts, next }) => {
-    const { queue, run, expectJobs } = await start(`stopping-${attempts}`, { attempts });
-    await queue.send("export");
-    const child = run(`const worker = queue.work(() => {
+test.each([1, 3])("an exit during stop() uses no attempt (attempts: %i)", async (attempts) => {
+  const { queue, run, expectJobs } = await start(`stopping-${attempts}`, { attempts });
+  await queue.send("export");
+  const child = run(`const worker = queue.work(() => {
       void worker.stop();
       process.exit(0);
     }, options);`);
-    await once(child, "close");
-    await expectJobs([`export ${next}`]);
-  },
-);
+  await once(child, "close");
+  await expectJobs(["export 1"]);
+});
 
 test("an exiting process acknowledges the jobs that it has finished", async () => {
   const { client, queue, run } = await start("exiting", {});
@@ -121,18 +115,21 @@ test("an exiting process sends the follow-up messages of the jobs that it has fi
 });
 
 test.each(["uncaughtException", "unhandledRejection"])(
-  "a crash uses the last attempt although the handler of %s stops the worker",
+  "a job whose %s stops the worker is a dead letter after ten interruptions and its attempt",
   async (event) => {
     const { queue, run } = await start(event, { attempts: 1 });
     const { messageId } = await queue.send({ body: "poison", keepResultMs: 600_000 });
-    const child =
-      run(`const worker = queue.work(() => new Promise(() => void Promise.reject(new Error("a bug"))), options);
+    const program = `const worker = queue.work(() => new Promise(() => void Promise.reject(new Error("a bug"))), options);
     process.on("${event}", () => {
       void worker.stop();
       process.exit(1);
-    });`);
-    await once(child, "close");
-    expect(await queue.result(messageId)).toMatchObject({ status: "dead" });
+    });`;
+    for (let runs = 1; runs <= 11; runs++) {
+      await once(run(program), "close");
+      expect(await queue.result(messageId)).toMatchObject({
+        status: runs > 10 ? "dead" : "waiting",
+      });
+    }
   },
 );
 
