@@ -43,7 +43,7 @@ ${nodes.join("\n")}
 
 Web console: ${url}/console
 ${declaredText(facts, flag)}
-Create a queue that tries each job five times, and send a first job:
+Create a queue, and send a first job:
 
   ${program} queue create hello${flag}
   ${program} send hello "hi"${flag}
