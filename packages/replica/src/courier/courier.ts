@@ -187,10 +187,10 @@ export class Courier implements LeaderTask {
     return this.#subscriptions.expected;
   }
 
-  /** Whether the lane of a subscription leads to no queue as of an entry, or to a group that has stopped answering. */
-  isUnreachable(laneId: number, entry: number): boolean {
-    if (this.#subscriptions.isBlocked(laneId, entry)) return true;
-    const group = this.#subscriptions.groupOf(laneId);
+  /** Whether the lane of a subscription is blocked as of an entry, or leads to a group that has stopped answering. */
+  isUnreachable(lane: Lane, entry: number): boolean {
+    if (this.#subscriptions.isBlocked(lane, entry)) return true;
+    const group = this.#subscriptions.groupOf(lane.target);
     return group !== undefined && this.hasStoppedAnswering(group, STALLED_AFTER_MS);
   }
 

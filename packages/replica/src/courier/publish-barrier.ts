@@ -186,6 +186,6 @@ export class PublishBarrier implements LeaderTask {
     if (number >= before || topics.isLaneFull(lane.source, lane.target)) return false;
     if (this.#deps.courier().arrivals.hasStoredBelow(lane, before)) return false;
     const isStalled = this.#waits.isStalled(lane, number, nowMs);
-    return !isStalled && !this.#deps.courier().isUnreachable(lane.target, entry);
+    return !isStalled && !this.#deps.courier().isUnreachable(lane, entry);
   }
 }

@@ -99,9 +99,15 @@ export class SubscriptionLanes {
     return target.kind === "queue" ? target.group : undefined;
   }
 
-  /** Whether a lane has been without a queue that accepts its copies at some time after this entry was applied. */
-  isBlocked(laneId: number, entry: number): boolean {
-    return this.#targets.of(laneId).kind === "blocked" && this.#isCovered(entry);
+  /**
+   * Whether a lane waits behind the full lane of an earlier subscription, or has been without a queue that accepts its
+   * copies at some time after this entry was applied.
+   */
+  isBlocked(lane: Lane, entry: number): boolean {
+    const target = this.#targets.of(lane.target);
+    if (target.kind !== "queue") return target.kind === "blocked" && this.#isCovered(entry);
+    const { topics } = this.#deps.machine();
+    return target.predecessors.some((id) => topics.isLaneFull(lane.source, id));
   }
 
   /** Recalls undeliverable and excess copies, and returns the lanes that lead to each group that can take a shipment. */

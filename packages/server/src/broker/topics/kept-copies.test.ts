@@ -72,6 +72,21 @@ test("a full FIFO queue keeps its order instead of using its managed queue", asy
   expect(await drainWithoutLimit(bench, "q.fifo")).toEqual(numbered("m", 5));
 });
 
+test("a full FIFO queue that subscribes again delays no publish, and gets its earlier copies first", async () => {
+  const bench = new PublishBench();
+  await bench.create("q.fifo", { ...FIFO, ...SHORT });
+  await bench.createTopic("t.fifo", { contentBasedDeduplication: true });
+  const publish = (body: string) => bench.publish("t.fifo", [message(body, { groupId: "g" })]);
+  await bench.subscribe("t.fifo", "q.fifo");
+  for (const body of ["a", "b"]) await publish(body);
+  await bench.unsubscribe("t.fifo", "q.fifo");
+  await bench.subscribe("t.fifo", "q.fifo");
+  const startMs = bench.cluster.nowMs();
+  await publish("c");
+  expect(bench.cluster.nowMs() - startMs).toBeLessThan(400);
+  expect(await drainWithoutLimit(bench, "q.fifo")).toEqual(["a", "b", "c"]);
+});
+
 test("a copy above the size limit waits until there is a dead-letter queue, and delays no other", async () => {
   const { bench, stats, publish } = await open({ maximumMessageBytes: 1_024 });
   await publish([LARGE, "small"]);
