@@ -356,6 +356,12 @@ export const STACK_BUGS: readonly StackBug[] = [
     replace: "false",
     tuning: incident("competingFollowUps", 300),
   }),
+  bug("dead-letter-queue-is-deleted-while-in-use", "side-effects", {
+    file: "server/src/broker/queues/dead-letter-sources.ts",
+    find: "if (queues.length + subscriptions.length === 0) return;",
+    replace: "if (subscriptions.length === 0) return;",
+    tuning: { senders: [] },
+  }),
   bug("grant-is-recorded-for-another-worker", "holders", {
     file: "replica/src/workers/worker-roster.ts",
     find: "this.estimates.workersOf(queueId).get(name)",

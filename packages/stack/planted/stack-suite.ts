@@ -33,6 +33,7 @@ export const STACK_SUITE: Suite<StackBug, StackPlan> = {
     if (incident !== undefined) return withIncident({ ...plan, faultyMs: 1 }, incident);
     if (cacheCap !== undefined) return { ...plan, cacheCap, faultyMs: 1 };
     if (caughtBy.includes("holders")) return { ...plan, checksHolders: true };
+    if (caughtBy.includes("side-effects")) return { ...plan, hasTeardowns: true };
     if (unique !== undefined) return { ...plan, unique };
     if (importPartitions !== undefined) return { ...plan, importPartitions };
     return flood === undefined ? plan : withFlood(plan, flood);

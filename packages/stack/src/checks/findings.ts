@@ -33,6 +33,7 @@ export const PROMISES = {
   "in-flight-limits": "the handlers with valid leases stay within the concurrency limits",
   "rate-limit": "handlers start no faster than the rate limit allows",
   "topic-copies": "a publish reaches every matching subscription once, or none if it failed",
+  "side-effects": "no removal takes the attempts or the waiting copies of another queue with it",
   schedules: "each run of a schedule sends at most one message",
   "access-keys": "a call succeeds only if its access key is valid and has the right",
   "valid-calls": "a valid call succeeds or fails with a transient error",

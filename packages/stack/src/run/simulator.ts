@@ -13,6 +13,7 @@ import {
   withIncident,
   withLowCaps,
   withRenewalThreads,
+  withTeardowns,
   withUniqueJobs,
 } from "./stack-plan.ts";
 import { runStack } from "./stack-run.ts";
@@ -28,7 +29,9 @@ export const STACK_SIMULATOR: Simulator<StackPlan> = {
     checksHolders: true,
     ...withIncident(
       withRenewalThreads(
-        withCorrectedImports(withUniqueJobs(withBystander(withLowCaps(planOfSeed(...draw))))),
+        withCorrectedImports(
+          withUniqueJobs(withBystander(withLowCaps(withTeardowns(planOfSeed(...draw))))),
+        ),
       ),
     ),
   }),
@@ -41,6 +44,7 @@ export const STACK_SIMULATOR: Simulator<StackPlan> = {
     simplerWorkloads,
     simplerUniqueJobs,
     ({ importPartitions, ...plan }) => (importPartitions === undefined ? [] : [plan]),
+    ({ hasTeardowns, ...plan }) => (hasTeardowns === undefined ? [] : [plan]),
     ({ cacheCap, ...plan }) => (cacheCap === undefined ? [] : [plan]),
   ],
   describeSize: ({ nodes, faults, workload: { workers, features } }) =>
@@ -52,6 +56,7 @@ export const STACK_SIMULATOR: Simulator<StackPlan> = {
     ...CAP_FEATURES,
     ...["bystander", "memoryFlood", "diskFlood", "refusedSends"],
     "correctedImports",
+    "teardowns",
     "ownAcknowledgements",
     "earlyReturns",
     "namedHolders",

@@ -51,6 +51,8 @@ export interface StackPlan extends ClusterPlan {
   readonly unique?: UniquePlan;
   /** The number of partitions of a queue whose imports are purged and corrected. */
   readonly importPartitions?: number;
+  /** Whether an operator keeps removing topics and dead-letter queues that are in use. */
+  readonly hasTeardowns?: boolean;
   /** An incident ends the run. */
   readonly incident?: IncidentPlan;
 }
@@ -154,6 +156,11 @@ export function withUniqueJobs(plan: StackPlan): StackPlan {
 export function withCorrectedImports(plan: StackPlan): StackPlan {
   if (plan.seed % 10 !== 4 && plan.seed % 10 !== 6) return plan;
   return { ...plan, importPartitions: stream(plan.seed, "imports").pick([1, 3]) };
+}
+
+/** Adds the teardowns to some even seeds, whose nodes have enough memory for further queues. */
+export function withTeardowns(plan: StackPlan): StackPlan {
+  return plan.seed % 10 === 6 || plan.seed % 10 === 8 ? { ...plan, hasTeardowns: true } : plan;
 }
 
 /** Gives the workers of most seeds their renewal threads, and blocks some of their main threads. */

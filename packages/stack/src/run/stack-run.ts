@@ -21,6 +21,7 @@ import { runFlood } from "./flood.ts";
 import { LeaseTap } from "./lease-tap.ts";
 import { useManyQueues } from "./many-queues.ts";
 import type { ConnectionFault, PlannedFault, StackPlan } from "./stack-plan.ts";
+import { runTeardowns } from "./teardowns.ts";
 import { UniqueJobs } from "./unique-jobs.ts";
 
 const DRAIN_MS = 180_000;
@@ -103,10 +104,11 @@ class StackRun {
     await load.start();
     void this.#tap.watchNodes();
     const { importPartitions: partitions } = this.#plan;
-    const importsEndMs = stack.nowMs + faultyMs;
-    const isRunning = (): boolean => stack.nowMs < importsEndMs;
+    const faultsEndMs = stack.nowMs + faultyMs;
+    const isRunning = (): boolean => stack.nowMs < faultsEndMs;
     const imports =
       partitions && runCorrectedImports(stack, load.findings, { partitions, isRunning });
+    const teardowns = this.#plan.hasTeardowns && runTeardowns(stack, load.findings, isRunning);
     const checking = this.#plan.checksHolders === true ? load.checkHolders() : undefined;
     for (const fault of faults) if (fault.atMs < faultyMs) void this.#inject(load, fault);
     await stack.sleep(faultyMs);
@@ -115,7 +117,7 @@ class StackRun {
     // Healing would cut short the outages of workers, whose lengths are drawn relative to their leases.
     await stack.until(() => stack.nowMs >= this.#refusedUntilMs);
     await stack.heal();
-    await Promise.all([load.drain(DRAIN_MS), uniqueJobs?.drain(), checking, imports]);
+    await Promise.all([load.drain(DRAIN_MS), uniqueJobs?.drain(), checking, imports, teardowns]);
     if (flood !== undefined) await runFlood(stack, flood, load.findings);
     await bystander?.stop();
     this.#tap.stopWatching();
