@@ -8,7 +8,7 @@ import {
 } from "@kqueuey/contract";
 import { type ReactNode, useCallback, useEffect, useRef, useState } from "react";
 import { queueApi } from "../../api/clients.ts";
-import { redriveDestinationOf } from "../../api/dead-letter.ts";
+import { needsTaskToRedrive, redriveDestinationOf } from "../../api/dead-letter.ts";
 import { startsWithDeadLetter } from "../../api/dead-letter-queues.ts";
 import { type Live, usePolling } from "../../api/live.ts";
 import { errorToastOf } from "../../api/problem.ts";
@@ -74,7 +74,7 @@ function DeadLettersIn(
   const state = target === undefined ? "all" : "dead_letters";
   const peeking = usePeek(queue, state, scanDeadLetters);
   const { peek, problem } = peeking;
-  const tasks = useMoveTasks(target ?? queue, peeking.again);
+  const tasks = useMoveTasks(target ?? queue, target && queue, peeking.again);
   // A dead-letter queue that the user has just emptied must not turn into an ordinary queue.
   const [hadLetters, setHadLetters] = useState(false);
   if (peek === undefined) return <Loading text="Loading messages …" problem={problem} />;
@@ -136,8 +136,8 @@ function DeadLetterList(props: DeadLetterListProps): ReactNode {
   const isMoving = tasks.value?.some(({ status }) => status === "running") === true;
   const { isFiltered, isSearching, listed } = filter;
   const scope = scopeOf(peek, filter, total);
-  // Only a task can redrive a message without a recorded source, such as a topic's copy, but it cannot apply a filter.
-  const needsTask = !isFiltered && listed.some((letter) => letter.deadLetterSource === undefined);
+  // A task cannot apply a filter.
+  const needsTask = !isFiltered && listed.some((letter) => needsTaskToRedrive(letter, where));
   const isDisabled = isSearching || listed.length === 0 || bulk.progress !== undefined;
   const action = { queue, scope, bulk, isFiltered, isDisabled };
   return (
@@ -195,18 +195,22 @@ function Location({ queue, where }: Pick<DeadLetterListProps, "queue" | "where">
   );
 }
 
-/** Polls the queue's move tasks, newest first, and calls `onMoved` when one has started or ended. */
-function useMoveTasks(queue: string, onMoved: () => void): Live<readonly MoveTask[]> {
+/** Polls the queue's move tasks that concern `source`, newest first. It calls `onMoved` when one starts or ends. */
+function useMoveTasks(
+  queue: string,
+  source: string | undefined,
+  onMoved: () => void,
+): Live<readonly MoveTask[]> {
   const lastProgress = useRef<string>(undefined);
   const load = useCallback(
     async (signal: AbortSignal) => {
-      const { tasks } = await queueApi.listMoveTasks({ queue }, { signal });
+      const { tasks } = await queueApi.listMoveTasks({ queue, source }, { signal });
       const moved = tasks.map(({ taskId, status }) => `${taskId} ${status}`).join();
       if (lastProgress.current !== undefined && lastProgress.current !== moved) onMoved();
       lastProgress.current = moved;
       return tasks;
     },
-    [queue, onMoved],
+    [queue, source, onMoved],
   );
   return usePolling(load);
 }
