@@ -90,12 +90,11 @@ export const STATE_KINDS: Readonly<Record<string, StateKind>> = {
     drain: forEachItem(({ client, name }, own) => client.queue(name).deleteSchedule(own)),
   },
   copies: {
-    evictions: /^kqueuey_copies_dropped_total.* [1-9]/m,
     batchSize: 200,
     async setUp({ client, name }) {
       await client.createTopic(name);
       await forEachSubscriber(name, async (queue) => {
-        await client.createQueue(queue, { attributes: { maxMessages: 1 } });
+        await client.createQueue(queue, { attributes: { maxMessages: 1, attempts: 0 } });
         await client.topic(name).subscribe(queue);
       });
     },

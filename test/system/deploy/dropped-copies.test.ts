@@ -10,9 +10,16 @@ test("a node logs the first dropped copy at once, and the later ones before it s
   const topic = client.topic<number>("orders");
   const lines = () => cluster.logs().match(/copies\.dropped.*/g) ?? [];
   try {
-    await client.createQueue("billing");
-    await topic.subscribe("billing");
-    await client.deleteQueue("billing");
+    await client.createTopic("orders");
+    // Only a subscription from the SNS API drops the copies for a queue that does not exist.
+    const body = new URLSearchParams({
+      Action: "Subscribe",
+      Version: "2010-03-31",
+      TopicArn: "arn:aws:sns:us-east-1:000000000000:orders",
+      Protocol: "sqs",
+      Endpoint: "arn:aws:sqs:us-east-1:000000000000:billing",
+    });
+    expect((await fetch(cluster.url(1), { method: "POST", body })).status).toBe(200);
     await topic.publish({ data: 1 });
     await until(async () => lines().length === 1, { what: "the first log line" });
     for (const data of [2, 3]) await topic.publish({ data });

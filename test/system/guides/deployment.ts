@@ -52,7 +52,10 @@ export function shareDeployment(): (skip: TestContext["skip"]) => Promise<Deploy
     await deployment.asAdmin(async (client) => {
       const { queues } = await client.listQueues();
       // A queue's dead letters are deleted with it.
-      for (const name of queues) if (!name.endsWith(".dead")) await client.deleteQueue(name);
+      const owners = queues.filter((name) => !name.endsWith(".dead"));
+      // The cluster refuses to delete a dead-letter queue that is in use.
+      for (const name of owners) await client.setQueueAttributes(name, { deadLetter: null });
+      for (const name of owners) await client.deleteQueue(name);
     });
     return deployment;
   };

@@ -40,6 +40,8 @@ test("OpenTofu creates queues, topics and subscriptions while a node is killed, 
   ]);
   expect(await tofu("plan", "-detailed-exitcode")).toContain("No changes.");
   // The provider waits for minutes after each deletion. Without the queue on which another depends, it waits once.
+  await client.setQueueAttributes("shop-billing", { deadLetter: null });
+  await client.topic("shop-orders").subscribe("shop-billing");
   await client.deleteQueue("shop-failed");
   expect(await tofu("destroy", "-auto-approve")).toContain("7 destroyed");
   expect((await client.listSubscriptions()).subscriptions).toEqual([]);
