@@ -4,7 +4,6 @@
  * cause that was true at some time after its publish, and is dropped only if no dead-letter queue could take it. Only a
  * dead letter has a failure reason, which states that cause.
  */
-import { isManagedQueue } from "@kqueuey/queue";
 import type { Cause, Copy, Diversion } from "../../auditor/topics/topic-model.ts";
 import {
   type Arrival,
@@ -69,7 +68,8 @@ function checkSource(
   { atMs, message }: Arrival,
 ): string | undefined {
   const { source, queue } = message;
-  const isRight = isManagedQueue(queue.name)
+  // The model adds a number to the name of a recreated queue.
+  const isRight = /\.dead\b/.test(queue.name)
     ? facts.hadTarget({ copy, isDeadLetter: false }, [0, atMs], (own) => own.queue === source)
     : source === 0;
   return isRight ? undefined : `arrived in ${queue.name} with the source ${source}`;
