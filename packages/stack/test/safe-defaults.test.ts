@@ -31,7 +31,7 @@ async function survivorsOfAYear(): Promise<Record<string, readonly string[]>> {
   await kq.advance(366 * DAY_MS);
   const textsIn = async (state: "all" | "dead"): Promise<readonly string[]> => {
     const { messages } = await client.peekMessages("emails", { state });
-    return messages.map(({ text }) => text);
+    return messages.map(({ text = "" }) => text);
   };
   return { waiting: await textsIn("all"), dead: await textsIn("dead") };
 }

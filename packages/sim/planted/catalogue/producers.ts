@@ -85,8 +85,11 @@ export const PRODUCER_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["counters"],
     plan: (plan) => {
-      const load = { managedQueues: ALWAYS, senders: 1, sendMax: 1, waitMsMax: 100 };
-      return withRates(withLoad(withDeadLetterQueue(faultFree(plan)), load), { abandon: ALWAYS });
+      const base = withDeadLetterQueue(faultFree(plan));
+      // Only a source with a retention period passes on the age of its dead letters.
+      const queues = base.workload.queues.map((queue) => ({ ...queue, retentionMs: 86_400_000 }));
+      const load = { queues, managedQueues: ALWAYS, senders: 1, sendMax: 1, waitMsMax: 100 };
+      return withRates(withLoad(base, load), { abandon: ALWAYS });
     },
     seedsMax: 15,
   },

@@ -255,6 +255,46 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
+    name: "retention-that-is-off-expires-messages",
+    promise: "a queue without retention keeps its messages",
+    patches: [
+      {
+        file: "queue/src/state/core.ts",
+        find: "!== RETENTION_OFF_MS || !this.rules.retentionCanBeOff;",
+        replace: "> 0;",
+      },
+      {
+        file: "queue/src/state/queue.ts",
+        find: "Math.ceil(this.attributes.retentionMs / 1_000);",
+        replace: "Math.ceil(this.attributes.retentionMs / 1_000) % 63_071_999;",
+      },
+    ],
+    caughtBy: ["message-fate", "counters"],
+    plan: (plan) => withRates(faultFree(plan), { abandon: 5_000 }),
+    seedsMax: 5,
+  },
+  {
+    name: "dead-letter-of-a-queue-without-retention-keeps-its-age",
+    promise: "a dead letter from a queue without retention starts its period when it arrives",
+    patches: [
+      {
+        file: "queue/src/apply/dead-letters/dead-letter.ts",
+        find: "origin: core.hasRetention(queue)",
+        replace: "origin: core.now >= 0",
+      },
+    ],
+    caughtBy: ["counters", "message-fate"],
+    plan: (plan) => {
+      const base = withDeadLetterQueue(faultFree(plan));
+      const queues = base.workload.queues.map((queue) =>
+        queue.name === "dead" ? { ...queue, retentionMs: 1_000 } : queue,
+      );
+      const load = { queues, managedQueues: 0, senders: 1, sendMax: 1, waitMsMax: 100 };
+      return withRates(withLoad(base, load), { abandon: 10_000 });
+    },
+    seedsMax: 15,
+  },
+  {
     name: "delay-ignored",
     promise: "a delayed message is not delivered before its delay expires",
     patches: [

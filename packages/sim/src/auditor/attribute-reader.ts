@@ -34,6 +34,9 @@ export interface DeadLetterPolicy {
   readonly maximumReceives: number;
 }
 
+/** The longest retention period, which stands for no retention from feature level 10. */
+export const LONGEST_RETENTION_MS: number = 730 * 86_400_000;
+
 /** The tag that precedes fairness settings, in the byte where a FIFO queue has its flags. */
 const FAIRNESS = 4;
 /** Takes the place of the mask if job attributes precede it. */

@@ -27,7 +27,7 @@ import { LeaseRules } from "./lease-rules.ts";
 import { LocalQueues } from "./local-queues.ts";
 import type { Grant, Moment, Queue, Task } from "./model.ts";
 import { MoveTasks } from "./move-tasks.ts";
-import { deleteManagedQueue, reserveNames } from "./name-rules.ts";
+import { allowRetentionOff, deleteManagedQueue, reserveNames } from "./name-rules.ts";
 import { type AuditedOutcome, done, rejected } from "./outcome.ts";
 import { RemoteQueues, rejectionOfChange } from "./remote-queues.ts";
 import { callerKeyOf, hasUnclaimedKey, RequestTable } from "./request-table.ts";
@@ -76,6 +76,7 @@ const UNIFORM_LEVEL = 6;
 const PURGE_CANCELS_LEVEL = 8;
 const MOVES_WAIT_LEVEL = 8;
 const LATER_SEND_LEVEL = 9;
+const RETENTION_OFF_LEVEL = 10;
 const KEPT_COPIES_LEVEL = 10;
 
 /** Commands that operate on an existing queue. */
@@ -351,6 +352,7 @@ export class Auditor {
     this.rules.purgeCancels = level >= PURGE_CANCELS_LEVEL;
     this.rules.slotsKeepLaterSend = level >= LATER_SEND_LEVEL;
     this.rules.movesWaitForMemory = level >= MOVES_WAIT_LEVEL;
+    if (level >= RETENTION_OFF_LEVEL) allowRetentionOff(this.catalogue, this.#remote, this.rules);
     this.topics.storesLargeDeadLetters = level >= KEPT_COPIES_LEVEL;
     return true;
   }

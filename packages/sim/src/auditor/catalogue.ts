@@ -85,6 +85,14 @@ export class AuditedCatalogue {
     return owner && this.#byName.get(managedNameOf(owner.name))?.id;
   }
 
+  /** Yields the ids of each active managed dead-letter queue and of its owner. */
+  *managedQueues(): Iterable<readonly [managed: number, owner: number]> {
+    for (const [name, ownerName] of this.managedNames) {
+      const [managed, owner] = [this.#byName.get(name), this.#byName.get(ownerName)];
+      if (managed?.state === "active" && owner !== undefined) yield [managed.id, owner.id];
+    }
+  }
+
   isTaken(name: string): boolean {
     return this.#byName.has(name);
   }

@@ -3,16 +3,21 @@
  * after it, and the command that starts the deletion of the owner also starts that of the managed queue.
  */
 import { managedNameOf } from "../workload/managed-queues.ts";
+import { LONGEST_RETENTION_MS } from "./attribute-reader.ts";
 import type { AuditedCatalogue } from "./catalogue.ts";
 import type { AuditedCommand } from "./entry-reader.ts";
 import type { Moment } from "./model.ts";
 import { type AuditedOutcome, done, rejected } from "./outcome.ts";
 import type { RemoteQueues } from "./remote-queues.ts";
+import type { Rules } from "./rules.ts";
 
 type Reservation = Extract<AuditedCommand, { readonly kind: "reserveQueue" }>;
 
 /** In the dead-letter policy of a reservation, this id asks for a managed queue. */
 const MANAGED_PLACEHOLDER = 2 ** 48 - 2;
+
+/** The retention period that a reservation gives a managed queue below feature level 10. */
+const MANAGED_RETENTION_MS = 14 * 86_400_000;
 
 /** Applies `reserveQueue`. */
 export function reserveNames(
@@ -50,6 +55,29 @@ export function reserveNames(
   }
   reserve(command);
   return done(true);
+}
+
+/** Applies the upgrade to feature level 10, at which a managed queue of 14 days follows an owner without retention. */
+export function allowRetentionOff(
+  catalogue: AuditedCatalogue,
+  remote: RemoteQueues,
+  rules: Rules,
+): void {
+  if (rules.retentionCanBeOff) return;
+  rules.retentionCanBeOff = true;
+  const retentionOf = (id: number): number | undefined =>
+    remote.has(id) ? remote.retentionMsOf(id) : rules.queues.get(id)?.number("retentionMs");
+  for (const [id, owner] of catalogue.managedQueues()) {
+    if (retentionOf(id) !== MANAGED_RETENTION_MS || retentionOf(owner) !== LONGEST_RETENTION_MS)
+      continue;
+    const local = rules.queues.get(id);
+    if (remote.has(id)) remote.setRetention(id, LONGEST_RETENTION_MS);
+    else if (local !== undefined) {
+      const numbers = new Map(local.attributes.numbers).set("retentionMs", LONGEST_RETENTION_MS);
+      local.attributes = { ...local.attributes, numbers };
+      rules.touched.add(local);
+    }
+  }
 }
 
 /** If a command is about to start the deletion of a queue, this starts that of its managed queue. */

@@ -4,6 +4,7 @@
  * A partitioned queue needs the confirmations of all its partitions.
  */
 
+import { must } from "@kqueuey/base";
 import type { AuditedCatalogue } from "./catalogue.ts";
 import type { AuditedCommand } from "./entry-reader.ts";
 import { Generations } from "./generations.ts";
@@ -25,6 +26,8 @@ interface RemoteQueue {
   isWide: boolean;
   isFifo: boolean;
   jobs: JobAttributes;
+  /** Undefined while the name is only reserved. */
+  retentionMs?: number | undefined;
   /** True if the queue had group limits, or was about to get them, when its newest generation began. */
   isByGroup: boolean;
   /** Undefined if the queue has never been partitioned. */
@@ -49,6 +52,17 @@ export class RemoteQueues {
 
   has(id: number): boolean {
     return this.#queues.has(id);
+  }
+
+  retentionMsOf(id: number): number | undefined {
+    return this.#queues.get(id)?.retentionMs;
+  }
+
+  /** Changes the retention period without a command, as the upgrade to feature level 10 does. */
+  setRetention(id: number, retentionMs: number): void {
+    const queue = must(this.#queues.get(id), "a remote queue");
+    queue.retentionMs = retentionMs;
+    queue.version += 1;
   }
 
   /** Whether a deleted topic of this name may still accept publishes, so that the name cannot be reused yet. */
@@ -156,14 +170,20 @@ export class RemoteQueues {
       (kind === "setQueue" ? setJobs(queue, command.attributes.jobs) : undefined);
     if (rejection !== undefined) return rejected(rejection);
     queue.isPaused = isPaused ?? queue.isPaused;
+    if (kind === "setQueue")
+      queue.retentionMs = command.attributes.numbers.get("retentionMs") ?? queue.retentionMs;
     queue.version += 1;
     return done(true);
   }
 
-  #create(queue: RemoteQueue, command: { queueId: number; name: string }): AuditedOutcome {
+  #create(
+    queue: RemoteQueue,
+    command: Extract<AuditedCommand, { readonly kind: "createQueue" }>,
+  ): AuditedOutcome {
     if (queue.isDeleting) return rejected("queue-deleted");
     if (queue.version > 0) return done(false);
     queue.version = 1;
+    queue.retentionMs = command.attributes.numbers.get("retentionMs");
     this.#created(command.queueId, command.name);
     return done(true);
   }
@@ -243,12 +263,13 @@ function newRemoteQueue(settings: Pick<RemoteQueue, "isWide" | "isFifo" | "jobs"
 
 /** Returns the record that a queue of group 0 gets when it is partitioned. */
 function remoteOf({ fifo, purgedAt, texts, attributes }: Queue): RemoteQueue {
+  const retentionMs = attributes.numbers.get("retentionMs");
   const settings = {
     isWide: fifo?.scope === "queue",
     isFifo: fifo !== undefined,
     jobs: attributes.jobs,
   };
-  return { ...newRemoteQueue(settings), version: 1, confirmed: 1, purgedAt, texts };
+  return { ...newRemoteQueue(settings), version: 1, confirmed: 1, purgedAt, texts, retentionMs };
 }
 
 /** Checks the precondition of an update or a purge. If it holds, records what later preconditions depend on. */

@@ -2,10 +2,12 @@
  * The reference implementation of a queue: sending, receiving, dead-lettering and expiry. It is written for clarity,
  * with plain objects in maps, and shares no code with the real state machine.
  */
+
 import { assert, Heap } from "@kqueuey/base";
 import type { MessageId, MessageStatus } from "../history/event.ts";
 import { messageIdOf } from "../workload/response.ts";
 import type { DeadLetterPolicy } from "./attribute-reader.ts";
+import { LONGEST_RETENTION_MS } from "./attribute-reader.ts";
 import type { AuditedSend } from "./entry-reader.ts";
 import { jobFor, PLAIN_JOB } from "./jobs/job-model.ts";
 import { JobRules, storeResult } from "./jobs/job-rules.ts";
@@ -92,6 +94,8 @@ export class Rules {
   movesWaitForMemory = false;
   /** Whether a delayed follow-up message yields to a newer message of its slot. */
   slotsKeepLaterSend = false;
+  /** Whether the longest retention period means that a queue has none. */
+  retentionCanBeOff = false;
   /** The leader's wall clock in the current entry. */
   wallMs = 0;
   /** The ids of the topics and their partitions. The models of all groups share one set. */
@@ -336,9 +340,15 @@ export class Rules {
       source: message.queue.publicId,
       job: suspendedJob(this, message),
     };
-    const keepsAge = !target.restartsRetention && message.enqueuedSecond * 1_000 <= at.now;
+    const continues = this.hasRetention(message.queue) && !target.restartsRetention;
+    const keepsAge = continues && message.enqueuedSecond * 1_000 <= at.now;
     const now = keepsAge ? {} : { enqueuedSecond: Math.floor(at.now / 1_000) };
     setState(this.append(target, { ...deadLetter, ...now }, at), "ready");
+  }
+
+  /** Whether a queue deletes the messages that outlive its retention period. */
+  hasRetention(queue: Queue): boolean {
+    return !this.retentionCanBeOff || queue.number("retentionMs") !== LONGEST_RETENTION_MS;
   }
 
   /** Takes a message out of circulation until a queue in another Raft group has stored or refused it. */
@@ -498,7 +508,7 @@ export class Rules {
     let left = steps;
     for (const id of [...this.queues.keys()].sort((a, b) => a - b)) {
       const queue = this.queues.get(id);
-      if (queue === undefined) continue;
+      if (queue === undefined || !this.hasRetention(queue)) continue;
       const kept = Math.ceil(queue.number("retentionMs") / 1_000);
       for (const message of [...queue.live.values()]) {
         if (message.enqueuedSecond >= second - kept || message.state === "outbox") continue;

@@ -1,6 +1,8 @@
 /** The workload of a run as plain data: its queues, its clients and the frequency of each client behaviour. */
+
 import type { Prng } from "@kqueuey/base";
 import type { DrainWindows, QueueAttributes } from "@kqueuey/queue";
+import { RETENTION_OFF_MS } from "@kqueuey/queue";
 import type { JobClientsPlan, JobQueuePlan } from "./jobs/job-plan.ts";
 
 /** The usage of a FIFO queue. Probabilities are out of 10,000. */
@@ -39,6 +41,8 @@ export interface QueuePlan {
   readonly maximumReceives: number;
   /** An index into the plan's queues. It is ignored if `maximumReceives` is 0. */
   readonly deadLetterQueue: number;
+  /** Gives a queue without `maximumReceives` the 25 attempts of a native queue. No client reads its managed queue. */
+  readonly hasDefaultAttempts?: boolean;
   /** Absent for a standard queue. */
   readonly fifo?: FifoPlan;
   /** Set for a standard queue whose messages have groups. */
@@ -149,8 +153,6 @@ export interface WorkloadPlan {
   readonly jobs?: JobClientsPlan;
 }
 
-const DAY_MS = 86_400_000;
-
 /** Returns a simple workload: one queue with the given visibility timeout, three senders and three workers. */
 export function plainWorkload(visibilityTimeoutMs: number): WorkloadPlan {
   return {
@@ -222,7 +224,7 @@ export function drawBatchKeys(random: Prng): BatchKeyRates {
 
 function drawQueues(random: Prng): QueuePlan[] {
   const timeoutMs = random.pick([200, 1_000, 5_000]);
-  const queues: QueuePlan[] = [plainQueue("orders", timeoutMs)];
+  const queues: QueuePlan[] = [{ ...plainQueue("orders", timeoutMs), hasDefaultAttempts: true }];
   if (random.chance(1, 2)) {
     const delayMs = random.pick([50, 400, 2_000]);
     queues.push({ ...plainQueue("delayed", timeoutMs), delayMs });
@@ -240,13 +242,13 @@ function drawQueues(random: Prng): QueuePlan[] {
   return queues;
 }
 
-/** Returns a standard queue with the Amazon SQS defaults, except for its visibility timeout. */
+/** Returns a standard queue without retention, like a native one, and without a limit on attempts. */
 export function plainQueue(name: string, visibilityTimeoutMs: number): QueuePlan {
   return {
     name,
     visibilityTimeoutMs,
     delayMs: 0,
-    retentionMs: 4 * DAY_MS,
+    retentionMs: RETENTION_OFF_MS,
     maximumReceives: 0,
     deadLetterQueue: 0,
   };

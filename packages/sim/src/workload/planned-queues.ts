@@ -11,6 +11,8 @@ import { createWithManagedQueue, drawIsManaged } from "./managed-queues.ts";
 import type { QueuePlan } from "./plan.ts";
 
 const ACTION_LIMIT_MS = 120_000;
+/** The attempts of a native standard queue. */
+const DEFAULT_ATTEMPTS = 25;
 /** Some managed queues get this retention period, so that a run shows from when the period counts. */
 const SHORT_RETENTION_MS = 1_000;
 
@@ -24,11 +26,19 @@ export function createPlannedQueues(context: WorkloadContext, client: Client): v
     if (owners.some(({ deadLetterQueue }) => deadLetterQueue === index)) continue;
     const created = owners.includes(planned)
       ? createOwner(context, client, planned)
-      : waitFor<CreatedQueue>(context, (done) =>
-          createQueue(context, client, newQueueOf(context, planned), done),
-        );
+      : createPlanned(context, client, planned);
     queues[index] = { name: planned.name, ...created, ...context.routing, ...usageOf(planned) };
   }
+}
+
+function createPlanned(context: WorkloadContext, client: Client, planned: QueuePlan): CreatedQueue {
+  const queue = newQueueOf(context, planned);
+  if (planned.hasDefaultAttempts !== true || planned.maximumReceives > 0 || context.writesOldData)
+    return waitFor<CreatedQueue>(context, (done) => createQueue(context, client, queue, done));
+  const native = { fifo: planned.fifo, maximumReceives: DEFAULT_ATTEMPTS, ...queue };
+  return waitFor<CreatedQueue>(context, (done) =>
+    createWithManagedQueue(context, client, native, (created) => done(created?.owner)),
+  );
 }
 
 /** A managed queue takes the place of the planned dead-letter queue, and then gets the attributes of that one. */

@@ -241,7 +241,7 @@ export class JobOperations {
 
   #reschedule(message: Message, dueAt: number, at: Moment): string {
     const { jobs } = this.#rules;
-    if (dueAt > at.now && outlivesRetention(message, dueAt)) return "too-late";
+    if (dueAt > at.now && outlivesRetention(this.#rules, message, dueAt)) return "too-late";
     if (isSuccessor(message)) message.job = { ...(message.job ?? PLAIN_JOB), dueAt };
     else if (isRedelivered(message)) jobs.putDue(message, dueAt, at);
     else jobs.putFirstDue(message, dueAt, at);

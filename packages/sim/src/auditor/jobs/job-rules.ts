@@ -26,6 +26,7 @@ export interface JobRulesDeps {
   deadLetter(message: Message, at: Moment, status?: "expired"): void;
   isExhausted(message: Message): boolean;
   hasDeadLetterQueue(queue: Queue): boolean;
+  hasRetention(queue: Queue): boolean;
 }
 
 /** Applies the rules of job control to single messages. */
@@ -84,7 +85,7 @@ export class JobRules {
     const dueAt = at.now + delayMs;
     if (delayMs === 0 || rules.isExhausted(message)) rules.requeue(message, at);
     else if (this.dropIfObsolete(message, at)) return;
-    else if (outlivesRetention(message, dueAt) && rules.hasDeadLetterQueue(message.queue))
+    else if (outlivesRetention(rules, message, dueAt) && rules.hasDeadLetterQueue(message.queue))
       rules.deadLetter(message, at);
     else this.putDue(message, dueAt, at);
   }
@@ -224,7 +225,12 @@ export function isFresh(message: Message): boolean {
 }
 
 /** Whether the message's retention period ends by the cluster time `time`. */
-export function outlivesRetention({ queue, enqueuedSecond }: Message, time: number): boolean {
+export function outlivesRetention(
+  rules: JobRulesDeps,
+  { queue, enqueuedSecond }: Message,
+  time: number,
+): boolean {
+  if (!rules.hasRetention(queue)) return false;
   return time >= (enqueuedSecond + Math.ceil(queue.number("retentionMs") / 1_000)) * 1_000;
 }
 
