@@ -215,7 +215,7 @@ export interface ClusterClient extends AsyncDisposable {
    * from the same dead-letter queue. For one message, use {@link QueueHandle.redrive}.
    */
   redrive(name: string, options?: RedriveOptions): Promise<{ readonly taskId: string }>;
-  /** Returns the ten most recent redrives, newest first, without those of the queues that share its dead-letter queue. */
+  /** Returns the queue's own redrives among the ten most recent from its dead-letter queue, newest first. */
   listRedrives(name: string, options?: CallOptions): Promise<readonly MoveTask[]>;
   /** Cancels a running redrive and returns how many messages it moved. Those messages are not moved back. */
   cancelRedrive(

@@ -110,7 +110,7 @@ export class SubscriptionLanes {
     return target.predecessors.some((id) => topics.isLaneFull(lane.source, id));
   }
 
-  /** Recalls undeliverable and excess copies, and returns the lanes that lead to each group that can take a shipment. */
+  /** Recalls undeliverable and excess copies, and returns the lanes to each group that can take a shipment. */
   route(
     waiting: readonly Lane[],
     canShip: (group: GroupId) => boolean,

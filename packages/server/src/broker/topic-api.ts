@@ -167,7 +167,7 @@ export interface SubscribeOptions extends SubscriptionChanges {
    * SUBSCRIPTION_EXISTS, and a new subscription has the envelope by default.
    */
   readonly ifDifferent: "update" | "fail";
-  /** True for SNS, whose new subscriptions drop undeliverable copies. Any other call makes the subscription keep them. */
+  /** True for SNS, whose new subscriptions drop undeliverable copies. Otherwise the subscription keeps them. */
   readonly dropsCopies?: boolean;
   readonly rights?: SubscriberRights;
 }

@@ -36,7 +36,7 @@ export async function heldByQueue(
   };
 }
 
-/** Counts the copies that are dropped if one or all subscriptions of a topic end, which are those for deleted queues. */
+/** Counts the copies for deleted queues, which are dropped if one or all subscriptions of their topic end. */
 export async function heldByTopic(
   deps: ClusterDeps,
   topic: string,

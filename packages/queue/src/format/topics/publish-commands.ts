@@ -88,7 +88,7 @@ export function writeMatches(writer: ByteWriter, matches: readonly MatchedSubscr
   }
 }
 
-/** Only the courier knows whether a managed queue exists, so it gets the overflow of each subscription that may use one. */
+/** Only the courier knows whether a managed queue exists, so it gets all overflow that may go to one. */
 function overflowFlagOf(match: MatchedSubscription): number {
   if (match.copyPolicy === "keep") return MATCH.isKept;
   return match.deadLetterQueue !== "" || usesManagedQueue(match) ? MATCH.hasDeadLetterQueue : 0;

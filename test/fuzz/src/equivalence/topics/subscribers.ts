@@ -25,7 +25,7 @@ export function createQueue(queue: string): Step {
   });
 }
 
-/** A step that deletes a queue with the copies that it has. Only SQS deletes the dead-letter queue of a subscription. */
+/** A step that deletes a queue with its copies. Only SQS deletes the dead-letter queue of a subscription. */
 export function deleteQueue(queue: string): Step {
   return step(callText("deleteQueue", queue), async (caller) => {
     const refusal = await caller.client.deleteQueue(queue).catch((error: unknown) => {
