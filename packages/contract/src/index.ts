@@ -184,6 +184,7 @@ export {
 export type { DiagnosedMessage } from "./queue-evidence.ts";
 export type { QueueFeature, QueueKind } from "./queue-features.ts";
 export { excludedBy, QUEUE_FEATURES, whyUnsupported } from "./queue-features.ts";
+export { redact } from "./redaction.ts";
 export type { PartitionKey } from "./routes.ts";
 export { groupOfReceipt, routeOfRequestId } from "./routes.ts";
 export { isSqsNumber } from "./sqs-number.ts";

@@ -2,7 +2,7 @@
  * Formats an error as `message.lastError`. The text is stored with the message, on disk and in backups, so it is short,
  * has no stack trace, and has anything that looks like a secret redacted.
  */
-import { isRecord } from "@kqueuey/contract";
+import { isRecord, redact } from "@kqueuey/contract";
 
 /** The maximum length that the cluster stores, in UTF-8 bytes. */
 export const FAILURE_BYTES_MAX = 256;
@@ -10,32 +10,6 @@ export const FAILURE_BYTES_MAX = 256;
 const SCANNED_MAX = 1_000;
 /** The cluster stores no more of a stack trace. */
 const STACK_LENGTH_MAX = 2_048;
-
-/**
- * Every pattern here runs in linear time: a repetition either has a bound, ends the match, or cannot contain the text
- * at which the pattern starts.
- */
-const URL_AFTER_SCHEME = /\/\/\S+/g;
-/** A user name and a colon that no port follows. The `@` is missing if the password has a space or was truncated. */
-const UNFINISHED_CREDENTIALS = /^\/\/[^/:?[]*:(?!\d*(?:[/?#"'),.:;\]]|$))/;
-const SECRET_NAME =
-  "passw(?:or)?d|passphrase|pwd|secret|token|credentials?|signature|[-_](?:pass|key|key_base)|" +
-  "(?:api|access|account|private|secret)key";
-/** Secrets outside the credentials of a URL: a query, an HTTP header, a setting or a command-line flag. */
-const SECRETS: readonly (readonly [RegExp, string])[] = [
-  [/\?[\w.%$[\]-]+=\S*/g, "?…"],
-  [/\b(bearer|basic) +[\w.~+/=-]+/gi, "$1 …"],
-  [/\b((?:authorization|cookie)\\?["']? *[=:] *\\?["']?)[^"'\n]+/gi, "$1…"],
-  [
-    new RegExp(
-      String.raw`((?:${SECRET_NAME})\\?["']?\s*(?:=>|[=:])\s*)` +
-        String.raw`(?:(")(?:\\.|[^"\\\n])*|(\\")[^"\n]*|(')[^'\n]*|[^\s"'&,;]+)`,
-      "gi",
-    ),
-    "$1$2$3$4…",
-  ],
-  [/(--(?:password|secret|token|api-key) +)\S+/gi, "$1…"],
-];
 
 /** The maximum number of errors in one text: the error itself, its causes and the members of an `AggregateError`. */
 const ERRORS_MAX = 5;
@@ -77,24 +51,6 @@ export function stackFrames(error: unknown): string | undefined {
     // A getter or proxy trap threw.
     return undefined;
   }
-}
-
-function redact(text: string): string {
-  return SECRETS.reduce(
-    (rest, [secret, replacement]) => rest.replace(secret, replacement),
-    text.replace(URL_AFTER_SCHEME, redactUrl),
-  );
-}
-
-/** Removes the credentials up to the last `@`, because a password may contain `@` and `/`, and then the query. */
-function redactUrl(url: string): string {
-  // A file URL has no credentials, and its path may name a scoped package.
-  const at = url.startsWith("///") ? -1 : url.lastIndexOf("@");
-  const query = url.indexOf("?");
-  // If `?` comes first, then either the password has a `?` or the query has an `@`, so no part is safe to keep.
-  if (at < 0 ? UNFINISHED_CREDENTIALS.test(url) : query >= 0 && query < at) return "//…";
-  const withoutQuery = query < 0 ? url : `${url.slice(0, query)}?…`;
-  return at < 0 ? withoutQuery : `//…${withoutQuery.slice(at)}`;
 }
 
 /** Joins the descriptions of an error and its causes, and skips those that the text already contains. */

@@ -48,3 +48,14 @@ test("without a dead-letter queue, a permanently failed message is redelivered w
   await failOn(broker, "q", { failure: "no such order", isFinal: true });
   expect(await failOn(broker, "q", {})).toBe("no such order");
 });
+
+test.each([{}, { useRetryPolicy: true }])(
+  "a node redacts the reason of a release with %j, which any client may send",
+  async (how) => {
+    const { broker } = new MemoryCluster();
+    await broker.createQueue(call, "q", { attributes: {}, extra: {}, tags: {} });
+    await broker.send(call, "q", [{ body: encodeUtf8("order 7"), attributes: [] }]);
+    await failOn(broker, "q", { failure: "postgres://app:p@ss@db/shop is down", ...how });
+    expect(await failOn(broker, "q", {})).toBe("postgres://…@db/shop is down");
+  },
+);

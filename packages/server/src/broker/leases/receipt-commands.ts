@@ -1,6 +1,12 @@
 /** Chooses and encodes the commands that extend or release leases. */
 import { type ByteWriter, decodeUtf8, encodeUtf8, must } from "@kqueuey/base";
-import { describeOutOfRange, JOB_LIMITS, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
+import {
+  describeOutOfRange,
+  JOB_LIMITS,
+  KQueueyError,
+  RELAXED_LIMITS,
+  redact,
+} from "@kqueuey/contract";
 import type { LeaseReference, QueueId, RequestId } from "@kqueuey/queue";
 import {
   DEAD_LETTER_NOW,
@@ -16,6 +22,9 @@ import {
   STACK_BYTES_MAX,
 } from "@kqueuey/queue";
 import type { LeaseExtension, LeaseRelease } from "../broker.ts";
+
+/** Redaction shortens a text, so this many times the stored length is scanned. The rest is discarded. */
+const SCANNED_FACTOR = 4;
 
 /** One action on a batch of receipts. */
 export interface ReceiptAction {
@@ -111,7 +120,7 @@ export function stackTraces(entries: readonly LeaseRelease[]): ReceiptAction {
     handles: entries.map((entry) => entry.receiptHandle),
     encode: (writer, command, positions) => {
       const leases = command.leases.map((lease, i) => ({
-        stack: truncateText(entries[positions[i] ?? 0]?.stack ?? "", STACK_BYTES_MAX),
+        stack: storedFailure(entries[positions[i] ?? 0]?.stack ?? "", STACK_BYTES_MAX),
         ...lease,
       }));
       encodeStoreTraces(writer, { ...command, leases });
@@ -164,7 +173,7 @@ function plainRelease(entries: readonly LeaseRelease[]): ReceiptAction {
         return {
           ms: isFinal === true ? DEAD_LETTER_NOW : delayMs,
           isFlagged: isCrash,
-          failure: truncateText(failure),
+          failure: storedFailure(failure),
           ...lease,
         };
       });
@@ -204,7 +213,7 @@ function jobRelease(entries: readonly LeaseRelease[]): ReceiptAction {
           isPostponed,
           batchCap,
           holdGroupMs,
-          failure: truncateText(failure),
+          failure: storedFailure(failure),
           ...lease,
         };
       });
@@ -249,4 +258,11 @@ export function truncateText(text: string, bytesMax: number = FAILURE_BYTES_MAX)
   let end = bytesMax;
   while (end > 0 && ((bytes[end] ?? 0) & 0xc0) === 0x80) end -= 1;
   return decodeUtf8(bytes.subarray(0, end)) ?? "";
+}
+
+/** Redacts and truncates a failure reason or a stack trace. A request id covers the text as the caller gave it. */
+export function storedFailure(text: string, bytesMax: number = FAILURE_BYTES_MAX): string {
+  return text === ""
+    ? text
+    : truncateText(redact(text.slice(0, SCANNED_FACTOR * bytesMax)), bytesMax);
 }
