@@ -128,7 +128,7 @@ export function suites(
   ];
   const deterministic = [
     campaigns,
-    simulation("stack", 1, 70),
+    simulation("stack", 1, 90),
     simulation("engine", 1, 40),
     COSTS,
     ...STATIC,
@@ -142,7 +142,7 @@ export function suites(
           [quick],
           ...core,
           [TOOLS, ...deterministic, DOCS_SITE, EQUIVALENCE],
-          [simulation("engine", 41, 200), PLANTED_BUGS, simulation("stack", 71, 260), OTHER_COSTS],
+          [simulation("engine", 41, 200), PLANTED_BUGS, simulation("stack", 91, 260), OTHER_COSTS],
           [withAllReleases(boundaries)],
           [withAllReleases(extended)],
         ];
