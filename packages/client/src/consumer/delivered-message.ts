@@ -395,13 +395,16 @@ export class DeliveredMessage implements Message, Leased {
     return this.complete(result, this.#handler?.followUps, options);
   }
 
-  /** Like `ack`, but stores a result and follow-up messages, which must include those of the handler. */
+  /**
+   * Like `ack`, but stores a result and follow-up messages, which must include those of the handler. A queue handle
+   * passes its own `completions`, because it may belong to another client than the one that received the message.
+   */
   async complete(
     result: ResultFields,
     followUps: FollowUps | undefined,
     options: CallOptions,
+    completions: Receipts["completions"] = this.#context.receipts.completions,
   ): Promise<CompletionOutcome> {
-    const { completions } = this.#context.receipts;
     const outcome = completions.completeInTurn(this, result, followUps, options);
     await this.#acknowledge(async () => {
       const isDeleted = (await outcome) === "effective";

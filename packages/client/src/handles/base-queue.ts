@@ -152,7 +152,7 @@ export abstract class BaseQueue {
     // In a handler, an exception would fail the job. Elsewhere the caller can still complete it with another result.
     const encoded = job?.handler?.encodeResult(result) ?? { result: encodeResult(result) };
     const outcome =
-      job?.complete(encoded, followUps, options) ??
+      job?.complete(encoded, followUps, options, this.#deps.completions) ??
       this.#deps.completions.completeInTurn({ receiptHandle }, encoded, followUps, options);
     return (await outcome) === "effective";
   }
