@@ -76,8 +76,9 @@ export class ShipmentAddresses {
       const offer = offers[position] ?? "omitted";
       if (message === undefined || offer === "omitted") return undefined;
       if (offer === "queue") return message;
-      const target = typeof offer === "number" ? offer : offer.queueId;
-      return { ...message, envelope: { ...message.envelope, target, ...this.#originOf(message) } };
+      const target = queueOf(offer);
+      const origin = this.#originOf(group, message, target);
+      return { ...message, envelope: { ...message.envelope, target, ...origin } };
     });
   }
 
@@ -85,18 +86,22 @@ export class ShipmentAddresses {
    * The dead letter of a subscription gets its reason here, because only group 0 has the subscribed queue's name. In a
    * managed queue it also gets that queue as its source. Elsewhere a redrive could then bypass the queue's policy.
    */
-  #originOf({
-    target,
-    envelope,
-  }: OutboxMessage): Pick<OutboxMessage["envelope"], "failure" | "copy"> | undefined {
-    const { copy } = envelope;
+  #originOf(
+    group: GroupId,
+    message: OutboxMessage,
+    offeredTo: number,
+  ): Pick<OutboxMessage["envelope"], "failure" | "copy"> | undefined {
+    const { copy } = message.envelope;
     if (copy?.cause === undefined) return undefined;
     const metadata = this.#deps.node.metadata();
     if (metadata === undefined || metadata.level < REASONS_LEVEL) return undefined;
-    const lane = metadata.subscriptions.lane(target);
+    const lane = metadata.subscriptions.lane(message.target);
     if (lane === undefined) return undefined;
     const { queue } = lane.subscription;
-    const source = lane.isManaged ? metadata.findQueue(queue)?.queueId : undefined;
+    // A repeated delivery may still be addressed to a dead-letter queue that the subscription no longer names.
+    const current = lane.isManaged ? this.offerOf(group, message) : "omitted";
+    const isManaged = typeof current !== "string" && queueOf(current) === offeredTo;
+    const source = isManaged ? metadata.findQueue(queue)?.queueId : undefined;
     return { failure: undeliverableReason(copy.cause, queue), copy: { ...copy, source } };
   }
 
@@ -135,4 +140,8 @@ export class ShipmentAddresses {
     if (this.#deps.node.metadata()?.transfers.locate(target) === "gone") return true;
     return this.target(target)?.isFifo === !envelope.isFifo;
   }
+}
+
+function queueOf(offer: Exclude<Offer, string>): number {
+  return typeof offer === "number" ? offer : offer.queueId;
 }

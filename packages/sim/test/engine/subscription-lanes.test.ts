@@ -1,8 +1,10 @@
 /** Tests the delivery of a topic's copies, and the replies that wait for it, on a cluster of engines. */
-import { freezeCommand } from "@kqueuey/queue";
+import { freezeCommand, LEVEL_MAX, LEVEL_MIN } from "@kqueuey/queue";
 import { STALLED_AFTER_MS } from "@kqueuey/replica/testing";
 import { describe, expect, test } from "vitest";
+import { putSubscription } from "../../../queue/test/subscriptions.ts";
 import { GROUP, receiveOf } from "../../../replica/test/engine-inputs.ts";
+import { grantOf } from "../../../replica/test/job-commands.ts";
 import { FIFO, numbered, TopicCluster } from "../harness/topic-cluster.ts";
 
 describe("a publish", () => {
@@ -110,6 +112,27 @@ describe("an undeliverable copy", () => {
       [text],
     ]);
   });
+
+  test.each([LEVEL_MIN, LEVEL_MAX])(
+    "gets no source if its subscription stops naming the dead-letter queue to which it is in transit (level %i)",
+    (pinnedLevel) => {
+      const cluster = new TopicCluster({}, { pinnedLevel });
+      const [group] = cluster.others;
+      cluster.create("small", { group: cluster.home, maximumMessageBytes: 1_024 });
+      const dead = cluster.create("dead", { group });
+      cluster.subscribe("small", { deadLetterQueue: "dead" });
+      cluster.blockDeliveries(cluster.leaderOf(group));
+      cluster.publish(["a".repeat(2_000)]);
+      expect(cluster.counts.backlog.count).toBe(1);
+      const expectedVersion = cluster.topic.subscriptions[0]?.version ?? 0;
+      cluster.execute(putSubscription(cluster.topicId, { queue: "small" }, expectedVersion));
+      cluster.pass(15_000);
+      cluster.heal();
+      cluster.until(() => cluster.counts.backlog.count === 0);
+      const { count, sourceQueues } = grantOf(cluster.call(cluster.node, receiveOf(dead), group));
+      expect([count, sourceQueues?.[0]]).toEqual([1, 0]);
+    },
+  );
 
   test.each(["created", "recreated", "subscribed"])(
     "does not arise if a stale leader misses that its queue was %s",
