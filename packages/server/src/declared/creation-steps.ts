@@ -5,7 +5,10 @@
 
 import { type ErrorCode, FIFO_DEFAULTS, isFifoQueueName, KQueueyError } from "@kqueuey/contract";
 import type { Broker, CallContext } from "../broker/broker.ts";
-import { checkIsNotOwnSource } from "../broker/queues/dead-letter-sources.ts";
+import {
+  checkIsNotOwnSource,
+  checkSubscriptionTarget,
+} from "../broker/queues/dead-letter-sources.ts";
 import type { Declarations, DeclaredQueue } from "./declarations.ts";
 import { type DeclaredSchedule, scheduleInputOf } from "./declared-schedule.ts";
 import type { DeclaredSubscription, DeclaredTopic } from "./declared-topic.ts";
@@ -112,6 +115,7 @@ async function subscribe(
   } catch (error) {
     if (!KQueueyError.is(error) || error.code !== "SUBSCRIPTION_NOT_FOUND") throw error;
   }
+  checkSubscriptionTarget(queue, settings.deadLetterQueue);
   const { envelope, ...others } = settings;
   const options = { queue, ifDifferent: "fail", isRaw: !envelope, ...others } as const;
   return wasCreated(broker.subscribe(context, topic, options), "SUBSCRIPTION_EXISTS");

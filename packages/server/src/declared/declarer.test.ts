@@ -183,3 +183,12 @@ topics:
     ],
   });
 });
+
+test("a node does not make a queue the dead-letter queue of its own subscription", async () => {
+  const file = "queues: { a }\ntopics: { t: { subscriptions: { a: { deadLetterQueue: a } } } }";
+  const { declarer, log } = declarerOf(new MemoryCluster().broker, {}, undefined, file);
+  void declarer.run();
+  await vi.waitUntil(() => declarer.unreadyReason() === undefined);
+  const why = expect.stringContaining("its own subscription");
+  expect(log).toContainEqual(expect.objectContaining({ event: "declare.failed", why }));
+});

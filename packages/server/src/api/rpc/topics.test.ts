@@ -59,6 +59,8 @@ test("an invalid request is refused with the name of its field", async () => {
     [call("Publish", { messages: [{ text: "x" }] }), "topic name"],
     [call("Subscribe", { topic: "t", queue: "q", filterScope: "MessageBody" }), "filter_scope"],
     [call("Subscribe", { topic: "t", queue: "q", filter: "{" }), "filter"],
+    [call("Subscribe", { topic: "t", queue: "q", deadLetterQueue: "q" }), "its own subscription"],
+    [call("Subscribe", { topic: "t", queue: "r", deadLetterQueue: "q.dead" }), "holds only"],
     [call("CreateTopic", { topic: "t", attributes: { partitions: 65 } }), "partitions"],
     [
       call("CreateTopic", { topic: "t.fifo", attributes: { deduplicationScope: "queue" } }),

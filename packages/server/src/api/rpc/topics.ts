@@ -14,6 +14,7 @@ import {
   type TopicService,
 } from "@kqueuey/contract";
 import type { Broker } from "../../broker/broker.ts";
+import { checkSubscriptionTarget } from "../../broker/queues/dead-letter-sources.ts";
 import type { SubscribeOptions, SubscriptionPage, TopicChanges } from "../../broker/topic-api.ts";
 import type { Caller } from "./caller.ts";
 import { checkQueueName, checkRange, topicContextFor } from "./caller.ts";
@@ -117,10 +118,7 @@ function fromSubscribeRequest(request: SubscribeRequest): SubscribeOptions {
     const text = `${queue} and the dead-letter queue ${deadLetterQueue} must both be FIFO queues or both be standard queues`;
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
-  if (deadLetterQueue === queue) {
-    const text = `queue ${queue} cannot be the dead-letter queue of its own subscription: omit the dead-letter queue, or name another`;
-    throw new KQueueyError("INVALID_ARGUMENT", text);
-  }
+  checkSubscriptionTarget(queue, deadLetterQueue);
   const isRaw = !request.envelope;
   return { queue, filter, filterScope, deadLetterQueue, isRaw, ifDifferent: "update" };
 }

@@ -77,3 +77,18 @@ export async function checkIsNotOwnSource(
   const text = `queue ${queue} cannot be its own dead-letter queue, because its attempts would never end: set only attempts, or name another queue`;
   throw new KQueueyError("INVALID_ATTRIBUTE", text, { details: { attribute: "deadLetter" } });
 }
+
+/**
+ * Throws INVALID_ARGUMENT if a subscription's dead-letter queue is the subscribed queue, or the managed queue of another
+ * queue. An action on that other queue's dead letters covers everything in its managed queue.
+ */
+export function checkSubscriptionTarget(queue: string, deadLetterQueue = ""): void {
+  if (deadLetterQueue === queue) {
+    const text = `queue ${queue} cannot be the dead-letter queue of its own subscription: omit the dead-letter queue, or name another`;
+    throw new KQueueyError("INVALID_ARGUMENT", text);
+  }
+  const owner = ownerOfManagedQueue(deadLetterQueue) ?? queue;
+  if (owner === queue) return;
+  const text = `${deadLetterQueue} holds only the dead letters of queue ${owner}: omit the dead-letter queue, or name another`;
+  throw new KQueueyError("INVALID_ARGUMENT", text);
+}
