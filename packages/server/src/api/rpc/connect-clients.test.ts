@@ -159,6 +159,17 @@ describe("native API with generated clients", () => {
     },
   );
 
+  it("SetQueueAttributes accepts described attributes, but no period beside retention_off", async () => {
+    await using t = await startConnectFixture();
+    await t.queues.createQueue({ queue: "q" });
+    const { attributes } = await t.queues.describeQueue({ queue: "q" });
+    await t.queues.setQueueAttributes({ queue: "q", attributes });
+    const both = { queue: "q", attributes: { retentionOff: true, retentionMs: 60_000 } };
+    expect((await failure(t.queues.setQueueAttributes(both))).detail).toMatch(
+      /^INVALID_ATTRIBUTE: retention_ms/,
+    );
+  });
+
   it("CreateQueue rejects tags that are invalid or exceed the limits", async () => {
     await using t = await startConnectFixture();
     const tagsOf = (count: number, value: string): Record<string, string> =>

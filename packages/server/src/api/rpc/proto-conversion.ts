@@ -239,9 +239,17 @@ export function toAttribute(
   };
 }
 
+/** A caller may send a description back. If it has changed only the period, the flag must not silently undo that. */
+function checkRetentionFields({ retentionOff, retentionMs = 0 }: AttributesMessage): void {
+  if (!retentionOff || retentionMs === 0 || retentionMs === UINT32_MAX) return;
+  const text = `retention_ms is ${retentionMs}, but retention_off is set: omit one of them`;
+  throw new KQueueyError("INVALID_ATTRIBUTE", text, { details: { attribute: "retention_ms" } });
+}
+
 /** Converts the attributes of a CreateQueue or SetQueueAttributes request. The request id covers their order. */
 function fromAttributes(attributes: AttributesMessage | undefined): QueueAttributeChanges {
   if (attributes === undefined) return {};
+  checkRetentionFields(attributes);
   const { deadLetter, fifo, fairness, partitions, jobs, ...scalars } = withRetentionOff(attributes);
   return {
     ...mapScalars(BASIC_SCALARS, ({ name }) => scalars[name]),

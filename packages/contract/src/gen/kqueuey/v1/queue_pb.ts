@@ -98,7 +98,7 @@ export type QueueAttributes = Message<"kqueuey.v1.QueueAttributes"> & {
   jobs?: JobAttributes | undefined;
 
   /**
-   * Whether the queue keeps its messages without a time limit. It overrides `retention_ms`, also in a request.
+   * Whether the queue keeps its messages without a time limit. With it, a request may set no other period.
    */
   retentionOff: boolean;
 };
