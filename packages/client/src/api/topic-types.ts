@@ -96,7 +96,7 @@ export interface SubscriptionDescription extends Subscription {
   /** Whether the subscription has ended, and is described only until its backlog has been delivered. */
   readonly isDraining: boolean;
   /** Whether a copy that no queue can take waits in the backlog. A subscription of the SNS API drops it instead. */
-  readonly keepsCopies: boolean;
+  readonly keepsCopies?: boolean;
   /** It is `undefined` while the topic is unavailable. */
   readonly counts: SubscriptionCounts | undefined;
 }
