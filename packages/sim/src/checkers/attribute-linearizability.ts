@@ -4,6 +4,7 @@
  * "Testing Shared Memories", 1997). The zone of a write and its reads runs from the earliest completion to the latest
  * invocation.
  */
+import { RETENTION_OFF_MS } from "@kqueuey/queue";
 import type { AttributeValues } from "../history/event.ts";
 import type { History } from "../history/history.ts";
 import type { HistoryCheck } from "./history-checker.ts";
@@ -61,6 +62,12 @@ function registersOf(history: History): Map<string, Register> {
     const write = { begin: invoked.atMs, end, certain, again: operation.kind === "create" };
     for (const [attribute, value] of numbersOf(operation.attributes)) {
       recordWrite(of(operation.queue, attribute), value, write);
+    }
+    if (operation.kind === "create" && operation.attributes["retentionMs"] === RETENTION_OFF_MS) {
+      // From level 10, the cluster itself may turn off the retention of the managed queue of such an owner, once.
+      const implied = { ...write, end: Number.POSITIVE_INFINITY, certain: false };
+      const managed = operation.queue.replace(/(?:\.fifo)?$/, ".dead$&");
+      recordWrite(of(managed, "retentionMs"), RETENTION_OFF_MS, implied);
     }
   }
   for (const { invoked, completed } of calls) {
