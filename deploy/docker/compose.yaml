@@ -19,8 +19,8 @@ services:
     build: { context: ../.., dockerfile: deploy/docker/Dockerfile }
     ports: ["127.0.0.1:9324:9324"]
     volumes: ["node1:/data"]
+    # The ports are published only on loopback. Require access keys before you publish them elsewhere.
     environment: &environment
-      # The ports are published only on loopback. Require access keys before you publish them elsewhere.
       KQUEUEY_AUTH: "off"
       KQUEUEY_CLUSTER_ID: kqueuey
       KQUEUEY_NODE_ID: 1

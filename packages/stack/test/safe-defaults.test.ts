@@ -1,8 +1,7 @@
 /** Checks that a queue which was created without any option keeps its jobs, over a year of virtual time. */
-import { DeadLetter } from "@kqueuey/client";
+import { DeadLetter, type NewQueueAttributes } from "@kqueuey/client";
 import { startTestCluster } from "@kqueuey/client/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { QueueAdmin } from "../../server/src/broker/queues/queue-admin.ts";
 
 const DAY_MS = 86_400_000;
 const QUIET = { onError: () => undefined };
@@ -19,9 +18,11 @@ async function start() {
 }
 
 /** Stores a dead letter and two waiting jobs, and returns what is left of them after a year without workers. */
-async function survivorsOfAYear(): Promise<Record<string, readonly string[]>> {
+async function survivorsOfAYear(
+  attributes: NewQueueAttributes = {},
+): Promise<Record<string, readonly string[]>> {
   const { kq, client } = await start();
-  await client.createQueue("emails");
+  await client.createQueue("emails", { attributes });
   const emails = client.queue("emails");
   await emails.send("undeliverable");
   const worker = emails.work(() => Promise.reject(new DeadLetter("no such address")), QUIET);
@@ -43,18 +44,8 @@ test("a queue without options still has its waiting jobs and dead letters after 
   });
 });
 
-test("a planted bug that gives a native queue the retention of SQS loses all of them", async () => {
-  const { create } = QueueAdmin.prototype;
-  const planted = vi.spyOn(QueueAdmin.prototype, "create");
-  onTestFinished(() => planted.mockRestore());
-  planted.mockImplementation(function (this: QueueAdmin, context, name, options) {
-    const attributes = {
-      ...options.attributes,
-      ...(options.isNative && { retentionMs: 4 * DAY_MS }),
-    };
-    return create.call(this, context, name, { ...options, attributes });
-  });
-  expect(await survivorsOfAYear()).toEqual({ waiting: [], dead: [] });
+test("a queue with a retention of four days loses all of them", async () => {
+  expect(await survivorsOfAYear({ retentionMs: 4 * DAY_MS })).toEqual({ waiting: [], dead: [] });
 });
 
 test("a job that always fails outlasts a night, and is a dead letter after 25 attempts", async () => {
