@@ -1,9 +1,10 @@
 /** Tests checkpoint pages that are stored as runs: their form, their validation and their expansion on demand. */
 
 import { ByteWriter, groupId, logIndex, must, toHex } from "@kqueuey/base";
-import { describe, expect, test } from "vitest";
-import { queueId } from "../src/index.ts";
+import { describe, expect, test, vi } from "vitest";
+import { LEVEL_MAX, queueId } from "../src/index.ts";
 import { Core } from "../src/state/core.ts";
+import { Page } from "../src/state/pages/page.ts";
 import { UNIT_KIND } from "../src/state/units/units.ts";
 import { CheckpointLoader } from "../src/views/checkpoints/checkpoint-loader.ts";
 import { QueueMemory } from "../src/views/memory/queue-memory.ts";
@@ -267,4 +268,17 @@ describe("the validation of runs", () => {
     expect(loadWith(withFifoMessages(), { groups: [1, 1, 0] })).toContain("missing group");
     expect(loadWith(withFifoMessages(), { groups: [0] })).toContain("malformed");
   });
+});
+
+test("a purge that frees deduplication keys reads no row of a backlog", () => {
+  const driver = withQueue(LEVEL_MAX);
+  const messages = Array.from({ length: 1_000 }, () => ({ size: 1 }));
+  for (let i = 0; i < 100; i++) driver.run([{ op: "send", queue: 1, messages }]);
+  // The last four bytes mark a request id as a deduplication key.
+  driver.run([{ op: "send", queue: 1, id: "twelve byteskey!", messages: [{ size: 1 }] }]);
+  const loaded = resumed(driver);
+  using reads = vi.spyOn(Page.prototype, "sourceQueue");
+  for (const each of [driver, loaded]) each.run([{ op: "purge", queue: 1 }]);
+  expect(reads.mock.calls.length).toBe(0);
+  expect(loaded.machine.stateHash()).toEqual(driver.machine.stateHash());
 });

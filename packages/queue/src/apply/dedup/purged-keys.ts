@@ -10,7 +10,7 @@ import { markHashOf } from "../../format/dedup/key-marks.ts";
 import { queueId, sequence } from "../../format/ids.ts";
 import type { Core } from "../../state/core.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
-import type { QueueState } from "../../state/queue.ts";
+import type { QueuePage, QueueState } from "../../state/queue.ts";
 import { isCancelled } from "../messages/job-index.ts";
 import { MARK_BYTES, mayHaveKeys, recordMark } from "./mark-records.ts";
 
@@ -53,13 +53,8 @@ export function purgeMarkOf({ requests }: Core, message: StoredMessage): Uint8Ar
 function blocksOf(queue: QueueState): Iterable<Block> {
   const blocks = new Map<string, Block>();
   let block: Block | undefined;
-  for (const page of queue.pages.all()) {
-    for (let position = 0; position < page.used; position++) {
-      const state = page.state(position);
-      if (state === STATE.dead || state === STATE.outbox) continue;
-      if (page.sourceQueue(position) !== 0 || isCancelled(page, position)) continue;
-      const id = page.originQueue(position) || queue.id;
-      const sent = page.originSequence(position) || page.firstSequence + position;
+  const add = (id: number, first: number, count: number): void => {
+    for (let sent = first, end = first + count; sent < end; ) {
       const number = Math.floor(sent / BLOCK_MESSAGES);
       if (block?.number !== number || block.queueId !== id) {
         const key = `${id} ${number}`;
@@ -70,11 +65,38 @@ function blocksOf(queue: QueueState): Iterable<Block> {
         };
         blocks.set(key, block);
       }
-      const bit = sent % BLOCK_MESSAGES;
-      block.bits[bit >> 3] = (block.bits[bit >> 3] ?? 0) | (1 << (bit & 7));
+      const length = Math.min(end, (number + 1) * BLOCK_MESSAGES) - sent;
+      setBits(block.bits, sent % BLOCK_MESSAGES, length);
+      sent += length;
+    }
+  };
+  for (const page of queue.pages.all()) {
+    if (isUnchangedSinceSend(page)) {
+      add(queue.id, page.firstSequence, page.used);
+      continue;
+    }
+    for (let position = 0; position < page.used; position++) {
+      const state = page.state(position);
+      if (state === STATE.dead || state === STATE.outbox) continue;
+      if (page.sourceQueue(position) !== 0 || isCancelled(page, position)) continue;
+      const id = page.originQueue(position) || queue.id;
+      add(id, page.originSequence(position) || page.firstSequence + position, 1);
     }
   }
   return blocks.values();
+}
+
+/** A large backlog consists of such pages. Reading their rows would be slow, and would expand their runs. */
+function isUnchangedSinceSend({ live, used, lease, origin, jobs }: QueuePage): boolean {
+  return live === used && (lease ?? origin ?? jobs) === undefined;
+}
+
+function setBits(bits: Uint8Array, first: number, count: number): void {
+  for (let bit = first, end = first + count; bit < end; ) {
+    const length = Math.min(8 - (bit & 7), end - bit);
+    bits[bit >> 3] = (bits[bit >> 3] ?? 0) | (((1 << length) - 1) << (bit & 7));
+    bit += length;
+  }
 }
 
 function hashOf(queue: number, block: number): Uint8Array {

@@ -167,3 +167,13 @@ describe.each([
     expect((await bench.texts("q")).toSorted()).toEqual(keys);
   });
 });
+
+test("a purge frees the keys of a backlog that spans several pages", async () => {
+  const bench = new JobBench();
+  await bench.create("q");
+  const batch = Array.from({ length: 700 }, (_, at) => message("m", { deduplicationId: `${at}` }));
+  await bench.send("q", batch, "first");
+  await bench.run((broker) => broker.purgeQueue(context(), "q"));
+  await bench.send("q", batch, "second");
+  expect(await bench.describe("q")).toMatchObject({ available: 700 });
+});
