@@ -6,10 +6,11 @@ import { authorizationOf, isRecord, RELAXED_LIMITS } from "@kqueuey/contract";
 import { Admin } from "./admin/admin.ts";
 import { ATTRIBUTE_NAMES, checkAttributes } from "./admin/attributes.ts";
 import {
+  cancelRedrive,
+  listRedrives,
   purgeDeadLetters,
   redrive,
   redriveDeadLetters,
-  redriveQueueOf,
 } from "./admin/dead-letter-admin.ts";
 import { ensureQueue } from "./admin/ensure-queue.ts";
 import { Inspector } from "./admin/inspect.ts";
@@ -405,8 +406,7 @@ class PooledClient implements ClusterClient, MoveCalls {
 
   async listRedrives(name: string, given: CallOptions = {}): Promise<readonly MoveTask[]> {
     const options = checkOptions("listRedrives", given, CALL_RULES);
-    const queue = await redriveQueueOf(this.#admin, checkQueueName(name), options);
-    return this.#admin.listMoveTasks(queue, options, queue === name ? undefined : name);
+    return listRedrives(this.#admin, checkQueueName(name), options);
   }
 
   async cancelRedrive(
@@ -415,8 +415,7 @@ class PooledClient implements ClusterClient, MoveCalls {
     given: CallOptions = {},
   ): Promise<{ readonly moved: number }> {
     const options = checkOptions("cancelRedrive", given, CALL_RULES);
-    const queue = await redriveQueueOf(this.#admin, checkQueueName(name), options);
-    return this.#admin.cancelMoveTask(queue, taskId, options, queue === name ? undefined : name);
+    return cancelRedrive(this.#admin, checkQueueName(name), taskId, options);
   }
 
   async purgeDeadLetters(name: string, given: CallOptions = {}): Promise<{ deleted: number }> {

@@ -53,6 +53,49 @@ test("a dead-letter queue can be redriven by its own name, but live messages can
   expect(await client.listRedrives("other")).toMatchObject([{ taskId }]);
 });
 
+test("a redrive of an empty dead-letter queue does not affect the next one", async () => {
+  const cluster = await startJobCluster(SHARED);
+  const { kq, client } = cluster;
+  await client.redrive("other");
+  await deadLetter(cluster, "q", ["a"]);
+  const { taskId } = await client.redrive("other");
+  await kq.advance("5s");
+  expect(await textsIn(client, "q")).toEqual(["a"]);
+  expect(await client.listRedrives("other")).toMatchObject([{ taskId, moved: 1 }, { moved: 0 }]);
+});
+
+test("the redrive of a dead-letter queue is cancelled by the name of that queue", async () => {
+  const cluster = await startJobCluster(SHARED);
+  const { client } = cluster;
+  await deadLetter(cluster, "q", [..."abcdef"]);
+  const { taskId } = await client.redrive("other", { messagesPerSecond: 1 });
+  await client.cancelRedrive("other", taskId);
+  expect(await client.listRedrives("other")).toMatchObject([{ taskId, status: "cancelled" }]);
+});
+
+test("the dead-letter queue of a subscription is redriven by its own name", async () => {
+  const { kq, client } = await startJobCluster({ maximumMessageBytes: 1_024 });
+  const body = "x".repeat(2_000);
+  await client.createTopic("events");
+  await client.topic("events").subscribe("q", { deadLetterQueue: "other" });
+  await client.topic("events").publish(body);
+  await kq.until(async () => (await textsIn(client, "other")).length === 1);
+  await client.setQueueAttributes("q", { maximumMessageBytes: 4_096 });
+  await client.redrive("other");
+  await kq.advance("5s");
+  expect(await client.listRedrives("other")).toMatchObject([{ status: "completed", moved: 1 }]);
+});
+
+test("a redrive starts no task on a queue of live jobs that were once moved", async () => {
+  const { kq, client, queue } = await startJobCluster();
+  await client.startMoveTask("q", { destination: "other" });
+  await kq.advance("5s");
+  await queue.send("live");
+  const { taskId } = await client.redrive("q");
+  await kq.advance("5s");
+  expect(await client.listRedrives("q")).toMatchObject([{ taskId, status: "completed" }]);
+});
+
 test("purging dead letters keeps the queue's live messages", async () => {
   const cluster = await startJobCluster({ attempts: 1 });
   const { client, queue } = cluster;

@@ -6,13 +6,14 @@ import {
   ownerOfManagedQueue,
   RELAXED_LIMITS,
 } from "@kqueuey/contract";
-import type { RedriveOptions } from "../api/move-task-types.ts";
+import type { MoveTask, RedriveOptions } from "../api/move-task-types.ts";
 import type { CallOptions } from "../api/types.ts";
 import { requires } from "../compatibility/requirements.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { Admin } from "./admin.ts";
 
 const PAGE_SIZE = 1_000;
+const LISTED_REDRIVES_MAX = 10;
 
 /** Implements `ClusterClient.redrive`. */
 export async function redrive(
@@ -22,41 +23,57 @@ export async function redrive(
 ): Promise<{ readonly taskId: string }> {
   // A task without a destination moves only dead letters, so it is safe on any queue. With a destination, it would also
   // move live messages.
-  if (options.destination === undefined && (await redriveQueueOf(admin, name, options)) === name)
+  if (options.destination === undefined && (await isRedrivenItself(admin, name, options)))
     return admin.startMoveTask(name, options);
   const { taskId } = await redriveDeadLetters(admin, name, options);
   return { taskId };
 }
 
-/** Returns the queue to which the redrive tasks of a queue belong: its dead-letter queue, or else the queue itself. */
-export async function redriveQueueOf(
+/** Implements `ClusterClient.listRedrives`. A queue with a managed queue may also have been redriven itself. */
+export async function listRedrives(
   admin: Admin,
   name: string,
   options: CallOptions,
-): Promise<string> {
-  const queue = await findDeadLetterQueue(admin, name, options);
-  if (queue === undefined) return name;
-  const isManaged = queue === managedQueueNameOf(name);
-  return isManaged && (await isNamedDeadLetterQueue(admin, name, options)) ? name : queue;
+): Promise<readonly MoveTask[]> {
+  const queue = (await findDeadLetterQueue(admin, name, options)) ?? name;
+  if (queue === name) return admin.listMoveTasks(name, options);
+  const tasks = await admin.listMoveTasks(queue, options, name);
+  if (queue !== managedQueueNameOf(name)) return tasks;
+  const own = await admin.listMoveTasks(name, options);
+  return [...tasks, ...own.filter(({ destination }) => destination === undefined)]
+    .sort((one, other) => other.startedAtMs - one.startedAtMs)
+    .slice(0, LISTED_REDRIVES_MAX);
+}
+
+/** Implements `ClusterClient.cancelRedrive`. */
+export async function cancelRedrive(
+  admin: Admin,
+  name: string,
+  taskId: string,
+  options: CallOptions,
+): Promise<{ readonly moved: number }> {
+  const queue = (await findDeadLetterQueue(admin, name, options)) ?? name;
+  const own = queue === managedQueueNameOf(name) ? await admin.listMoveTasks(name, options) : [];
+  return queue === name || own.some((task) => task.taskId === taskId)
+    ? admin.cancelMoveTask(name, taskId, options)
+    : admin.cancelMoveTask(queue, taskId, options, name);
 }
 
 /**
- * Whether a queue with a managed queue stores the dead letters of others, and has none of its own. A user creates such
- * a queue without options, so it has the default attempts although no job runs in it.
+ * Whether a redrive takes the messages of the queue itself, because it has no dead letters of its own. A user creates a
+ * dead-letter queue without options, so it has the default attempts and a managed queue although no job runs in it.
  */
-async function isNamedDeadLetterQueue(
+async function isRedrivenItself(
   admin: Admin,
   name: string,
   options: CallOptions,
 ): Promise<boolean> {
+  const queue = (await findDeadLetterQueue(admin, name, options)) ?? name;
+  if (queue !== managedQueueNameOf(name)) return queue === name;
   const { attributes } = await admin.describeAttributes(name, options);
   if (attributes.attempts !== defaultAttempts(false)) return false;
-  const managed = managedQueueNameOf(name);
-  const { available, inFlight, delayed } = await admin.describeQueue(managed, options);
+  const { available, inFlight, delayed } = await admin.describeQueue(queue, options);
   if (available + inFlight + delayed > 0) return false;
-  if ((await admin.listMoveTasks(managed, options)).length > 0) return false;
-  // A finished redrive may have emptied the queue.
-  if ((await admin.listMoveTasks(name, options)).length > 0) return true;
   const query = { queue: name, state: "all", limit: 1, bodyBytes: 0 };
   try {
     const { messages } = await admin.exchange("peekMessages", query, options);
