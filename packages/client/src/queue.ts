@@ -235,15 +235,17 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
     const refs = refsOf(receipts);
     const found = this.withRunningJobs(receipts);
     if (!found.some(needsCompletion)) return this.#tombstonePlain(found, refs, options);
-    const plain = found.filter((receipt) => !needsCompletion(receipt));
+    // A handler may throw during the calls, after which its message no longer needs a completion.
+    const isCompleted = found.map(needsCompletion);
+    const plain = found.filter((_, at) => !isCompleted[at]);
     const tombstoned = this.#tombstonePlain(plain, refsOf(plain), options);
     const completed = found
       .filter(needsCompletion)
       .map(async (job) => ({ outcome: await job.completeWithoutResult(options) }));
     await allSettledOrThrow([tombstoned, ...completed]);
     const [ofPlain, ofCompleted] = [await tombstoned, await Promise.all(completed)];
-    return found.flatMap<ReceiptOutcome>((receipt) =>
-      (needsCompletion(receipt) ? ofCompleted : ofPlain).splice(0, 1),
+    return isCompleted.flatMap<ReceiptOutcome>((each) =>
+      (each ? ofCompleted : ofPlain).splice(0, 1),
     );
   }
 

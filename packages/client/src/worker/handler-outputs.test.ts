@@ -175,6 +175,23 @@ describe("follow-up messages and results", () => {
     },
   );
 
+  test.for(ACKNOWLEDGEMENTS)(
+    "%s in onError stores no follow-up message of the handler that has thrown",
+    async ([, acknowledge]) => {
+      const { kq, client, queue } = await startJobCluster();
+      await queue.send("a");
+      queue.work(
+        (_, { send }) => {
+          send("other", "receipt");
+          throw new Error("the payment has failed");
+        },
+        { onError: (_, message) => void (message && acknowledge(message, queue)) },
+      );
+      await kq.advance(500);
+      expect([await textsIn(client, "q"), await textsIn(client, "other")]).toEqual([[], []]);
+    },
+  );
+
   test("queue.complete stores its own follow-up messages after those of the handler", async () => {
     const { kq, client, queue } = await startJobCluster();
     await queue.send("a");

@@ -250,6 +250,8 @@ export class HandlerRunner {
     const { shutdown } = this.#deps;
     running.hasEnded = true;
     running.hasThrown = true;
+    // `onError` may acknowledge the message, which must not store the follow-up messages of a failed attempt.
+    running.followUps = undefined;
     if (this.isStopError(error)) running.abortCause ??= "stop";
     const isPostponed = Postpone.is(error);
     // Do not count or report an aborted handler. Either the worker is stopping, or the timeout or lost lease has
