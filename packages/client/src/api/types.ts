@@ -284,7 +284,7 @@ export interface WorkOptions {
 
 /**
  * The backoff of a worker, in the shape of a queue's {@link RetryPolicy} and with the same defaults. If `initialMs` is
- * omitted, the defaults are 1 s at first, at most 5 minutes, and no jitter.
+ * omitted, the defaults are 1 s at first, at most 1 hour, and no jitter.
  */
 export interface RetryDelays extends Partial<RetryPolicy> {
   /** The multiplier between consecutive delays, from 1 to 1,000. Default: 2. */
