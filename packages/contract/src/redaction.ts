@@ -13,7 +13,7 @@ const UNFINISHED_CREDENTIALS = /^\/\/[^/:?[]*:(?!\d*(?:[/?#"'),.:;\]]|$))/;
 const SECRET_NAME =
   "passw(?:or)?d|passphrase|pwd|secret|token|credentials?|signature|[-_](?:pass|key|key_base)|" +
   "(?:api|access|account|private|secret)key";
-/** Secrets outside the credentials of a URL: a query, an HTTP header, a setting or a command-line flag. */
+/** Secrets outside the credentials of a URL: a query, an HTTP header, a setting, a flag or a MySQL address in Go. */
 const SECRETS: readonly (readonly [RegExp, string])[] = [
   [/\?[\w.%$[\]-]+=\S*/g, "?…"],
   [/\b(bearer|basic) +[\w.~+/=-]+/gi, "$1 …"],
@@ -27,13 +27,16 @@ const SECRETS: readonly (readonly [RegExp, string])[] = [
     "$1$2$3$4…",
   ],
   [/(--(?:password|secret|token|api-key) +)\S+/gi, "$1…"],
+  [/:[^\s:]+(@(?:tcp|unix)\()/g, ":…$1"],
 ];
 
 /** Replaces anything that looks like a secret with an ellipsis. The caller bounds the length of the text. */
 export function redact(text: string): string {
+  // PHP escapes slashes in JSON, which would hide a URL.
+  const unescaped = text.replaceAll(":\\/\\/", "://");
   return SECRETS.reduce(
     (rest, [secret, replacement]) => rest.replace(secret, replacement),
-    text.replace(URL_AFTER_SCHEME, redactUrl),
+    unescaped.replace(URL_AFTER_SCHEME, redactUrl),
   );
 }
 

@@ -40,6 +40,8 @@ test.each([
   ["Host=db;Pwd=x;AccountKey=y==;Port=1", "Host=db;Pwd=…;AccountKey=…;Port=1"],
   [`{"token": "a \\" b", 'secret': 'c d'}`, `{"token": "…", 'secret': '…'}`],
   ['{\\"password\\":\\"a b\\"}', '{\\"password\\":\\"…"}'],
+  ['{"url":"amqp:\\/\\/mail:a@broker\\/main"}', '{"url":"amqp://…@broker\\/main"}'],
+  ["open mail:a@b@tcp(db:3306)/main", "open mail:…@tcp(db:3306)/main"],
   ["Cookie: a=1; session=2", "Cookie: …"],
   ["dump --password x --all", "dump --password … --all"],
 ])("the secret in %s is redacted, and a second pass changes nothing", (text, stored) => {
