@@ -192,6 +192,18 @@ describe("follow-up messages and results", () => {
     },
   );
 
+  test("an ack in onError stores no follow-up message of a failed job of a batch", async () => {
+    const { kq, client, queue } = await startJobCluster();
+    await queue.sendBatch(["a", "b"]);
+    const handler = batchHandler((messages, batch) => {
+      for (const message of messages) batch.job(message).send("other", message.text);
+      throw new Error("the payments have failed");
+    });
+    queue.work(handler, { onError: (_, message) => void message?.ack() });
+    await kq.advance("5s");
+    expect([await textsIn(client, "q"), await textsIn(client, "other")]).toEqual([[], []]);
+  });
+
   test("queue.complete stores its own follow-up messages after those of the handler", async () => {
     const { kq, client, queue } = await startJobCluster();
     await queue.send("a");

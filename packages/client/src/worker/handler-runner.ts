@@ -112,13 +112,13 @@ export class HandlerRunner {
     try {
       value = this.#deps.context.run(this.#callHandler, message, running);
     } catch (error) {
-      this.handlerThrew(running, error);
+      this.discardAndFail(running, error);
       return;
     }
     if (value instanceof Promise) {
       value.then(
         (result: unknown) => this.#onReturn(running, result),
-        (error: unknown) => this.handlerThrew(running, error),
+        (error: unknown) => this.discardAndFail(running, error),
       );
     } else this.#onReturn(running, value);
   }
@@ -244,14 +244,18 @@ export class HandlerRunner {
     return this.#deps.shutdown.hasBegun && isAbort(error, this.#settings.signal?.reason);
   }
 
+  /** Handles the error of a handler that has ended. `onError` may acknowledge the job, which must then send nothing. */
+  discardAndFail(running: ActiveHandler, error: unknown): void {
+    running.followUps = undefined;
+    this.handlerThrew(running, error);
+  }
+
   /** Retries, postpones or dead-letters the message. */
   handlerThrew(running: ActiveHandler, error: unknown): void {
     const { message } = running;
     const { shutdown } = this.#deps;
     running.hasEnded = true;
     running.hasThrown = true;
-    // `onError` may acknowledge the message, which must not store the follow-up messages of a failed attempt.
-    running.followUps = undefined;
     if (this.isStopError(error)) running.abortCause ??= "stop";
     const isPostponed = Postpone.is(error);
     // Do not count or report an aborted handler. Either the worker is stopping, or the timeout or lost lease has

@@ -210,7 +210,9 @@ export class RunningBatch {
       this.#deps.runner.handlerSucceeded(member, verdict.result);
     } else {
       if (call.thrown === undefined && !isPostponed) call.span?.fail(verdict.error);
-      this.#deps.runner.handlerThrew(member, verdict.error);
+      // A handler that has timed out may still be running, and acknowledge the job with its follow-up messages.
+      if (call.timeoutError === undefined) this.#deps.runner.discardAndFail(member, verdict.error);
+      else this.#deps.runner.handlerThrew(member, verdict.error);
     }
     return member.ended;
   }
