@@ -5,6 +5,7 @@ import { type JobCluster, startJobCluster, textsIn } from "../../test/job-cluste
 import { Admin } from "./admin.ts";
 
 const SHARED = { attempts: 1, deadLetter: { queue: "other" } };
+const NAMED = { deadLetter: { queue: "other", maximumReceives: 1 } };
 
 /** Sends messages to an empty queue that allows one attempt, and lets them fail. Returns their ids. */
 async function deadLetter(
@@ -54,7 +55,7 @@ test("a dead-letter queue can be redriven by its own name, but live messages can
 });
 
 test("a redrive of an empty dead-letter queue does not affect the next one", async () => {
-  const cluster = await startJobCluster(SHARED);
+  const cluster = await startJobCluster(NAMED);
   const { kq, client } = cluster;
   await client.redrive("other");
   await deadLetter(cluster, "q", ["a"]);
@@ -65,7 +66,7 @@ test("a redrive of an empty dead-letter queue does not affect the next one", asy
 });
 
 test("the redrive of a dead-letter queue is cancelled by the name of that queue", async () => {
-  const cluster = await startJobCluster(SHARED);
+  const cluster = await startJobCluster(NAMED);
   const { client } = cluster;
   await deadLetter(cluster, "q", [..."abcdef"]);
   const { taskId } = await client.redrive("other", { messagesPerSecond: 1 });
