@@ -43,6 +43,7 @@ function declarerOf(
         listTopics: (...args) => broker.listTopics(...args),
         createTopic: (...args) => broker.createTopic(...args),
         subscribe: (...args) => broker.subscribe(...args),
+        describeQueue: (...args) => broker.describeQueue(...args),
         describeSubscription: (...args) => broker.describeSubscription(...args),
         ...changes,
       },
