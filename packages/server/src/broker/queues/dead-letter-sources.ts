@@ -79,8 +79,8 @@ export async function checkIsNotOwnSource(
 }
 
 /**
- * Throws INVALID_ARGUMENT if a subscription's dead-letter queue is the subscribed queue, or the managed queue of another
- * queue. An action on that other queue's dead letters covers everything in its managed queue.
+ * Throws INVALID_ARGUMENT if a subscription's dead-letter queue is the subscribed queue, or the managed queue of
+ * another queue. An action on that other queue's dead letters covers everything in its managed queue.
  */
 export function checkSubscriptionTarget(queue: string, deadLetterQueue = ""): void {
   if (deadLetterQueue === queue) {
