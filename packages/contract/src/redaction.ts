@@ -11,13 +11,14 @@ const URL_AFTER_SCHEME = /\/\/\S+/g;
 /** A user name and a colon that no port follows. The `@` is missing if the password has a space or was truncated. */
 const UNFINISHED_CREDENTIALS = /^\/\/[^/:?[]*:(?!\d*(?:[/?#"'),.:;\]]|$))/;
 const SECRET_NAME =
-  "passw(?:or)?d|passphrase|pwd|secret|token|credentials?|signature|[-_](?:pass|key|key_base)|" +
+  "passw(?:or)?d|passphrase|pwd|secret|token|credentials?|signature|session_?id|[-_](?:pass|key|key_base)|" +
   "(?:api|access|account|private|secret)key";
-/** Secrets outside the credentials of a URL: a query, an HTTP header, a setting, a flag or a MySQL address in Go. */
+/** Secrets outside the credentials of a URL: queries, headers, settings, flags, database addresses and known tokens. */
 const SECRETS: readonly (readonly [RegExp, string])[] = [
   [/\?[\w.%$[\]-]+=\S*/g, "?…"],
   [/\b(bearer|basic) +[\w.~+/=-]+/gi, "$1 …"],
   [/\b((?:authorization|cookie)\\?["']? *[=:] *\\?["']?)[^"'\n]+/gi, "$1…"],
+  [/("(?:password|secret|token)"\s*:\s*)\[[^\]]+\]?/gi, "$1…"],
   [
     new RegExp(
       String.raw`((?:${SECRET_NAME})\\?["']?\s*(?:=>|[=:])\s*)` +
@@ -27,10 +28,15 @@ const SECRETS: readonly (readonly [RegExp, string])[] = [
     "$1$2$3$4…",
   ],
   [/(--(?:password|secret|token|api-key) +)\S+/gi, "$1…"],
+  [/( (?:-u|--user) +["']?[^\s:]{1,256}:)\S+/g, "$1…"],
+  [/(<(?:password|secret|token)>)[^<]+/gi, "$1…"],
   [/:[^\s:]+(@(?:tcp|unix)\()/g, ":…$1"],
+  [/(jdbc:oracle:\w+:[^\s/:]+\/)[^\s@]+/g, "$1…"],
+  [/(hooks\.slack\.com\/\w+\/|\/api\/webhooks\/)\S+/g, "$1…"],
+  [/\b([sr]k_(?:live|test)_|gh[oprsu]_|github_pat_|glpat-|xox[abprs]-|eyJ)[\w.-]{16,}/g, "$1…"],
 ];
 
-/** Replaces anything that looks like a secret with an ellipsis. The caller bounds the length of the text. */
+/** Replaces the known forms of secrets with an ellipsis. The caller bounds the length of the text. */
 export function redact(text: string): string {
   // PHP escapes slashes in JSON, which would hide a URL.
   const unescaped = text.replaceAll(":\\/\\/", "://");

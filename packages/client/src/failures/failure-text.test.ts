@@ -36,6 +36,18 @@ test.each([
   [`mysql://mail:${"x".repeat(2_000)}@db`, "mysql://…"],
   ["https://mail:a@files.test/1?SIGNED failed", "https://…@files.test/1?… failed"],
   ["https://files.test/1?to=a@b.test&code=x failed", "https://… failed"],
+  ["curl -u app:x https://api.test failed", "curl -u app:… https://api.test failed"],
+  ['{"password":["x"],"n":1} session_id=y', '{"password":…,"n":1} session_id=…'],
+  [
+    "<password>x</password> jdbc:oracle:thin:app/y@db",
+    "<password>…</password> jdbc:oracle:thin:app/…@db",
+  ],
+  [
+    "https://hooks.slack.com/services/T0/B0/x is gone",
+    "https://hooks.slack.com/services/… is gone",
+  ],
+  [`refused ghp_${"x".repeat(36)} and sk_live_${"y".repeat(24)}`, "refused ghp_… and sk_live_…"],
+  [`expired eyJ${"x".repeat(20)}.y.z`, "expired eyJ…"],
   ["env MAIL_SECRET_KEY=x DB_PASS=y run", "env MAIL_SECRET_KEY=… DB_PASS=… run"],
   ["Host=db;Pwd=x;AccountKey=y==;Port=1", "Host=db;Pwd=…;AccountKey=…;Port=1"],
   [`{"token": "a \\" b", 'secret': 'c d'}`, `{"token": "…", 'secret': '…'}`],
