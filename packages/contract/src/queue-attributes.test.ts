@@ -7,8 +7,9 @@ import { QueueAttributesSchema } from "./gen/kqueuey/v1/queue_pb.ts";
 import { isWithin } from "./limits.ts";
 import { excludedBy, whyUnsupported } from "./queue-features.ts";
 
-test("the default queue attributes are within the limits", () => {
-  expect(BASIC_SCALARS.filter((row) => !isWithin(row.range, row.default))).toEqual([]);
+test("the default queue attributes are within the limits, or off", () => {
+  const active = BASIC_SCALARS.filter((row) => !("off" in row) || row.default !== row.off);
+  expect(active.filter((row) => !isWithin(row.range, row.default))).toEqual([]);
 });
 
 test("no two attributes share a name in any entry point", () => {

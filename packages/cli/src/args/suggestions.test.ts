@@ -93,7 +93,7 @@ test.each([
   "dlq purge unknown",
   "queue delete order-confirmations2",
   "receive order-confirmations2 --ack",
-  "receive order-confirmations.dead",
+  "receive order-confirmations2.dead",
 ])("`%s` suggests neither another queue nor creating one", async (line) => {
   const t = setUp();
   await t.client("order-confirmations");

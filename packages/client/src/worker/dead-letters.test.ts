@@ -2,6 +2,7 @@
  * Tests dead-lettering by a worker: on current clusters, which move the message atomically, and on older clusters,
  * where the client sends a copy and deletes the original.
  */
+import { DeleteQueueCommand, GetQueueUrlCommand, SQSClient } from "@aws-sdk/client-sqs";
 import { expect, test } from "vitest";
 import { atFeatureLevel } from "../../test/older-transport.ts";
 import type { StandardSchema } from "../api/standard-schema.ts";
@@ -66,7 +67,10 @@ test("if the dead-letter queue was deleted, a DeadLetter is retried with backoff
   const worker = jobs.work(handler, { onError: (error) => errors.push(String(error)) });
   await jobs.send("x");
   await kq.until(async () => (await client.describeQueue("dead")).available === 1);
-  await client.deleteQueue("dead");
+  // Only the SQS API deletes a dead-letter queue that is in use.
+  const sqs = new SQSClient(kq.sqs);
+  const { QueueUrl } = await sqs.send(new GetQueueUrlCommand({ QueueName: "dead" }));
+  await sqs.send(new DeleteQueueCommand({ QueueUrl }));
   await jobs.send("y");
   await kq.until(() => errors.length === 4);
   const failure = "DeadLetter: no good";

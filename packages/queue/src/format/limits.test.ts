@@ -24,6 +24,7 @@ it("the limits equal those of every released version", () => {
     LEVEL_MAX,
     PARTITIONS_MAX: 64,
     POSTPONEMENTS_COUNTED_MAX: 100,
+    INTERRUPTIONS_MAX: 10,
     GENERATIONS_MAX: 4,
     GENERATION_MAX: 1_000,
     MOVE_SHARES_MAX: 256,

@@ -281,7 +281,7 @@ export const CHECKS: Readonly<Record<string, (fixture: AccessFixture) => Promise
     const { queues } = await fixture.call("ListQueues", "owner", {});
     assert.ok(Array.isArray(queues) && queues.includes("q"), "the owner does not see q");
     const seen = await fixture.call("ListQueues", "another", {});
-    assert.deepEqual(seen["queues"], ["other-1", "source"]);
+    assert.deepEqual(seen["queues"], ["other-1", "other-1.dead", "source", "source.dead"]);
     assert.deepEqual(await fixture.call("ListQueues", "another", { limit: 1 }), {
       queues: ["other-1"],
       nextAfter: "other-1",

@@ -29,7 +29,8 @@ test.each(["delete", "purge"])("an interactive queue %s runs only after a yes", 
     out: "",
     err: "nothing was changed\n",
   });
-  expect(prompts).toEqual([`${verb} queue q (1,235 messages) on h:1? [y/N] `]);
+  const deadLetters = verb === "delete" ? " and its dead letters" : "";
+  expect(prompts).toEqual([`${verb} queue q (1,235 messages${deadLetters}) on h:1? [y/N] `]);
   expect(no.spy.calls).toEqual([["describeQueue", "q"]]);
 
   const yes = setUp(answering("Yes"));

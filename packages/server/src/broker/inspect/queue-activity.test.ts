@@ -183,7 +183,7 @@ test.each([
 
 test("a fast rate limit that was just reached is named although it has tokens again", async () => {
   const bench = new JobBench();
-  await bench.create("q", { jobs: { limit: { rate: { count: 2 } } } });
+  await bench.create("q", { jobs: { limit: { rate: { count: 2, burst: 2 } } } });
   await bench.sendEach("q", numbered("m", 9));
   expect((await statsOf(bench, "q")).limitedBy).toBeUndefined();
   expect(await bench.receive("q")).toHaveLength(2);
