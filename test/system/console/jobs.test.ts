@@ -119,16 +119,18 @@ describe("job control in the console", () => {
   test("the dead letters tab says when it has not loaded every message, and loads the rest on request", async () => {
     const queue = "bulk";
     await createWithDeadLetters(queue);
-    const thousand = Array.from({ length: 1_000 }, () => ({ text: "hay" }));
-    for (let sent = 0; sent < 5; sent++) await send(`${queue}-dead`, ...thousand);
-    await send(`${queue}-dead`, { text: `needle ${"x".repeat(3_000)} end` });
+    const hay = Array.from({ length: 1_000 }, () => "hay");
+    for (const texts of [hay, hay, hay, hay, hay, [`needle ${"x".repeat(3_000)} end`]]) {
+      await send(queue, ...texts.map((text) => ({ text })));
+      await fail(
+        queue,
+        texts.map(() => "declined"),
+        { final: true },
+      );
+    }
     const page = await open(`/queues/${queue}/dead-letters`);
     await page.getByText("Only the oldest 5,000 dead letters are loaded").waitFor();
     await page.getByText("5,001 dead letters").waitFor();
-    await button(page, "Redrive all …").click();
-    await page.getByText("including those that are not loaded").waitFor();
-    await button(page, "Redrive up to 5,001 dead letters").click();
-    await page.getByText("Redrive completed: 0 moved").waitFor();
     await page.getByRole("main").getByRole("searchbox").fill("needle");
     await page.getByText("No dead letter matches the search").waitFor();
     await button(page, "Load more").click();
@@ -136,6 +138,12 @@ describe("job control in the console", () => {
     await expect
       .poll(() => page.getByRole("textbox", { name: "Body" }).inputValue())
       .toMatch(/ end$/);
+
+    const reopened = await open(`/queues/${queue}/dead-letters`);
+    await button(reopened, "Redrive all …").click();
+    await reopened.getByText("including those that are not loaded").waitFor();
+    await button(reopened, "Redrive up to 5,001 dead letters").click();
+    await reopened.getByText("Redrive completed: 5,001 moved").waitFor();
   });
 
   test("a message that must not replace another is reported as a duplicate", async () => {
