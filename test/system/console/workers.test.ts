@@ -96,7 +96,7 @@ test("the Workers page shows running jobs per queue, and fits a phone without sc
 
 test("a queue's page names its expired jobs, its paused schedule and a job that fails without end", async () => {
   const queue = "shop-codes";
-  await createQueue(queue, 1);
+  await createQueue(queue, 1, { attempts: 0 });
   for (let attempt = 0; attempt < 10; attempt++)
     await fail(queue, "web-1", { delayMs: attempt < 9 ? 0 : 600_000 });
   const definition = { everyMs: 3_600_000, message: { text: "reconcile" } };

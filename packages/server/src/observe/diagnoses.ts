@@ -1,6 +1,12 @@
 /** Explains a node's problems for `kqueuey doctor`. It uses only local state, so it also works without a quorum. */
 import type { MonotonicMs } from "@kqueuey/base";
-import { type Diagnosis, listOf, MEMORY_LOW_PART, toDiagnosis } from "@kqueuey/contract";
+import {
+  type Diagnosis,
+  listOf,
+  MEMORY_LOW_PART,
+  ownerOfManagedQueue,
+  toDiagnosis,
+} from "@kqueuey/contract";
 import { isTopicName, type QueueId, topicNameOf } from "@kqueuey/queue";
 import { METADATA_GROUP, type NodeEngine } from "@kqueuey/replica";
 import { clusterHealth, knowledgeOf } from "../broker/status/group-health.ts";
@@ -98,12 +104,15 @@ function findLeaderless(engine: NodeEngine, nowMs: MonotonicMs): readonly Diagno
   return [{ why, queues, advice: "kqueuey cluster status" }];
 }
 
-/** Lists the queues that have at least one partition in one of the groups. */
+/** Lists the queues that have a partition in one of the groups. A listed queue stands for its managed queue too. */
 function queuesIn(engine: NodeEngine, groups: readonly number[]): readonly string[] {
   const metadata = engine.replica(METADATA_GROUP)?.machine;
   if (metadata === undefined || groups.length === 0) return [];
-  return metadata
-    .list({ prefix: "", after: "", limit: Number.POSITIVE_INFINITY })
-    .filter((entry) => (entry.partitions ?? [entry]).some(({ group }) => groups.includes(group)))
-    .map(({ name }) => name);
+  const names = new Set(
+    metadata
+      .list({ prefix: "", after: "", limit: Number.POSITIVE_INFINITY })
+      .filter((entry) => (entry.partitions ?? [entry]).some(({ group }) => groups.includes(group)))
+      .map(({ name }) => name),
+  );
+  return [...names].filter((name) => !names.has(ownerOfManagedQueue(name) ?? ""));
 }
