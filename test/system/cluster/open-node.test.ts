@@ -1,4 +1,4 @@
-/** Tests that a node on an address other than loopback never serves without access keys, unless it is told to. */
+/** Tests that a node on an address other than loopback serves without access keys only with `auth: off`. */
 import { existsSync } from "node:fs";
 import { expect, test } from "vitest";
 import type { Cluster } from "../harness/cluster.ts";

@@ -104,7 +104,7 @@ export class NodeAccess {
     });
   }
 
-  /** Returns the error with which the node must exit, once it knows that it would be open without being told to. */
+  /** Returns the error with which the node must exit, once it knows that it is open although `auth` is not set. */
   refusal(): KQueueyError | undefined {
     if (this.#missingAuth === undefined || this.access.isCaughtUp) return undefined;
     return this.#isCaughtUp() && !this.#isSecured() ? this.#missingAuth : undefined;
