@@ -82,7 +82,7 @@ test("verify detects a truncated or corrupt backup, and corruption in a stopped 
   expect((await run(["verify", directory], "", 2)).output).toContain("is in use by process");
   source.program(1).signal("SIGTERM");
   await source.program(1).ended();
-  const intact = "is intact: node 1 has 1 message in 1 queue";
+  const intact = "is intact: node 1 has 1 message in 2 queues";
   expect((await run(["verify", directory])).stdout).toContain(intact);
   for (const name of readdirSync(join(directory, "wal"))) {
     const segment = join(directory, "wal", name);

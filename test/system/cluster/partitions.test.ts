@@ -107,7 +107,7 @@ test("a partitioned queue works on a secured cluster through a follower, and is 
   await run(["restore", repository, ...identityFlags(target, 1)]);
   const { directory } = target.node(1);
   for (const command of ["verify", "recover"])
-    expect((await run([command, directory])).stdout).toMatch(`${sent.length} messages in 1 queue`);
+    expect((await run([command, directory])).stdout).toMatch(`${sent.length} messages in 2 queues`);
   await startSecured(target);
   const shown = await asAdmin(target.url(1), "queue", "show", "jobs");
   expect(shown).toMatchObject({ attributes: { partitions: 2 } });
