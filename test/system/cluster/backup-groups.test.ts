@@ -64,7 +64,8 @@ test("a backup through one address has every job of every group, and restores to
     JSON.parse((await run(["backups", repository, "--json"])).stdout),
     "backups",
   );
-  expect(numberAt(summary, "queues")).toBe(2 * QUEUES.length);
+  // Each queue has a managed dead-letter queue.
+  expect(numberAt(summary, "queues")).toBe(4 * QUEUES.length);
   await Promise.all(source.nodes.map(({ id }) => source.kill(id)));
 
   const partial = await run(["recover", source.node(1).directory], "", 2);
@@ -83,7 +84,7 @@ test("a backup through one address has every job of every group, and restores to
     for (const { id } of target.nodes)
       await run(["restore", location, ...identityFlags(target, id)]);
     const { directory } = target.node(1);
-    expect((await run(["verify", directory])).stdout).toContain(`in ${2 * QUEUES.length} queues`);
+    expect((await run(["verify", directory])).stdout).toContain(`in ${4 * QUEUES.length} queues`);
     target.startAll();
     await target.leader();
     await using restored = createClient({ endpoints: target.endpoints });

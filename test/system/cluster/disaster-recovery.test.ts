@@ -30,7 +30,7 @@ test("all messages of the last surviving node can be recovered into a new cluste
 
   const before = digestOf(directory);
   const summary = await run(["recover", directory]);
-  expect(summary.stdout).toContain("1,000 messages in 1 queue");
+  expect(summary.stdout).toContain("1,000 messages in 2 queues");
   const file = join(source.folder, "saved.kq");
   await run(["recover", directory, "--to", file]);
   expect(digestOf(directory)).toBe(before);

@@ -100,7 +100,7 @@ test("a partitioned queue works on a secured cluster through a follower, and is 
   const repository = `${join(source.folder, "backups")}/`;
   await asAdmin(follower, "backup", repository);
   const listed: unknown = JSON.parse((await run(["backups", repository, "--json"])).stdout);
-  expect(listAt(listed, "backups")).toMatchObject([{ queues: 1, messages: sent.length }]);
+  expect(listAt(listed, "backups")).toMatchObject([{ queues: 2, messages: sent.length }]);
   await Promise.all(source.nodes.map(({ id }) => source.kill(id)));
 
   const target = await prepareCluster({ nodes: 1 });

@@ -17,6 +17,8 @@ import { DEPLOY, evaluate, expectation, type Series } from "./promtool.ts";
 
 const EARLIER_COMMIT = "ac25d5c";
 const QUEUES = ["orders", "b", "c", "d", "e"];
+/** Each queue has a managed dead-letter queue. */
+const QUEUE_COUNT = 2 * QUEUES.length;
 const MESSAGES_PER_QUEUE = 7;
 /** The alerts about disks and memory depend on the machine that runs the test. */
 const FIRING =
@@ -53,7 +55,7 @@ test("the current and the earlier monitoring files count each message once and d
     cluster,
     "one leader per group",
     (series) =>
-      matching(series, /^kqueuey_queue_sent_total/).length === QUEUES.length &&
+      matching(series, /^kqueuey_queue_sent_total/).length === QUEUE_COUNT &&
       matching(series, /^kqueuey_group_replicas_ready/, "3").length === 5 &&
       matching(series, /^kqueuey_group_has_leader/, "1").length === 5 &&
       matching(series, /^kqueuey_ready/, "1").length === 5 &&
@@ -65,9 +67,11 @@ test("the current and the earlier monitoring files count each message once and d
   );
   for (const { rules, queries, scalerQuery } of [current, earlier]) {
     const sumOf = (metric: RegExp) => `sum(${queries.find((query) => metric.test(query))})`;
+    // Only the current dashboard leaves out the managed queues.
+    const shownQueues = rules === current.rules ? QUEUES.length : QUEUE_COUNT;
     const expected = [
       `${sumOf(/\(kqueuey_leader\)/)} == bool 1`,
-      `${sumOf(/\(kqueuey_queues\b/)} == bool ${QUEUES.length}`,
+      `${sumOf(/\(kqueuey_queues\b/)} == bool ${shownQueues}`,
       `${sumOf(/\(kqueuey_messages\b/)} == bool ${QUEUES.length * MESSAGES_PER_QUEUE}`,
       `${sumOf(/\(kqueuey_queue_messages\b/)} == bool ${QUEUES.length * MESSAGES_PER_QUEUE}`,
       `${scalerQuery} == bool ${MESSAGES_PER_QUEUE}`,

@@ -72,7 +72,7 @@ test("a single node runs without a group whose checkpoint throws, which is expor
 
   const recover = ["recover", cluster.node(1).directory, "--to", join(cluster.folder, "saved.kq")];
   expect((await run(recover, "", 2)).output).toContain("cannot load its checkpoint");
-  expect((await run([...recover, "--empty"], "", 5)).stdout).toContain("1 message in 1 queue");
+  expect((await run([...recover, "--empty"], "", 5)).stdout).toContain("1 message in 2 queues");
 });
 
 test("the tools export every message after an exception in group 0 has stopped the node", async () => {

@@ -169,7 +169,7 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
   },
   "endless-retries-among-successes": {
     jobs: 1,
-    attributes: QUICK_RETRIES,
+    attributes: { ...QUICK_RETRIES, attempts: 0 },
     stage(stage) {
       stage.work("web-1", failingFirstJob(new DeadLetter("no sum")));
       return sendSteadily(stage, 2);
