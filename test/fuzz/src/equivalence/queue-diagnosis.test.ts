@@ -163,7 +163,7 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
   },
   "endless-retries": {
     jobs: 1,
-    attributes: QUICK_RETRIES,
+    attributes: { ...QUICK_RETRIES, attempts: 0 },
     stage: ({ work }) => work("web-1", fail),
     expected: ["retrying", /^job \S+ has had \d+ attempts: .*database/],
   },
