@@ -23,7 +23,11 @@ test("the example worker in the workers guide processes a valid order and dead-l
     async () => (await kq.client().peekMessages("orders", { state: "dead" })).messages.length === 1,
   );
   await kq.until(() => printed.length === 1);
+  // The example ends its process, which is the test runner's here.
+  const exit = vi.spyOn(process, "exit").mockImplementation(vi.fn<typeof process.exit>());
   stop?.("SIGTERM");
+  await kq.until(() => exit.mock.calls.length === 1);
+  exit.mockRestore();
   await runSnippet(functions, modules);
   await runSnippet(reading, modules);
   log.mockRestore();
