@@ -4,18 +4,12 @@
  */
 import { ByteWriter } from "@kqueuey/base";
 import { encodeDiscardCopies } from "@kqueuey/queue";
-import type { NodeEngine, TopicRow } from "@kqueuey/replica";
 import type { CallContext } from "../call-context.ts";
 import { callEngine, unexpectedReply } from "../calls/engine-call.ts";
-import { type Holder, holdersOf } from "../calls/holders.ts";
 import type { SubscriptionTarget } from "../topic-api.ts";
+import { type Lanes, lanesOf, readLanes } from "./subscription-backlog.ts";
 import { selectedBy, subscriptionNotFound } from "./subscription-settings.ts";
 import { type TopicCatalogue, topicNotFound } from "./topic-catalogue.ts";
-
-/** The lanes of one subscription in one partition. */
-interface Lanes extends Holder {
-  readonly subscription: number;
-}
 
 /** Implements the broker's `discardBacklog`. The name of a queue also selects its subscriptions that are draining. */
 export async function discardBacklog(
@@ -32,11 +26,7 @@ export async function discardBacklog(
     .flatMap((topic) =>
       [...topic.draining, ...topic.subscriptions].filter(selectedBy(target)).flatMap((each) => {
         target.rights?.checkChange(each);
-        return holdersOf(topic.entry).map(({ group, queueId }) => ({
-          group,
-          queueId,
-          subscription: each.id,
-        }));
+        return lanesOf(topic, each);
       }),
     );
   let isFound = live?.subscriptions.some(selectedBy(target)) === true;
@@ -52,20 +42,6 @@ export async function discardBacklog(
   }
   if (isFound) return { discarded };
   throw live === undefined ? topicNotFound(name) : subscriptionNotFound(name, target);
-}
-
-async function readLanes(
-  engine: NodeEngine,
-  { signal: caller }: CallContext,
-  { group, queueId, subscription }: Lanes,
-): Promise<(TopicRow & { readonly nextOutboxNumber: number }) | undefined> {
-  const selections = [{ queueId, subscriptions: [subscription] }];
-  const query = { kind: "topics", selections } as const;
-  const reply = await callEngine(engine, group, { kind: "inspect", query, caller });
-  if (reply.kind !== "inspected" || reply.result.kind !== "topics") throw unexpectedReply(reply);
-  const [report] = reply.result.reports;
-  const row = report?.rows.find(({ id }) => id === subscription);
-  return report && row && { nextOutboxNumber: report.nextOutboxNumber, ...row };
 }
 
 /** Each step has its own request id, so a late retry of a finished call ends at the same step and drops nothing. */

@@ -87,6 +87,20 @@ test("a full FIFO queue that subscribes again delays no publish, and gets its ea
   expect(await drainWithoutLimit(bench, "q.fifo")).toEqual(["a", "b", "c"]);
 });
 
+test("a FIFO queue cannot subscribe to a recreated topic until it has the copies of the deleted one", async () => {
+  const bench = new PublishBench();
+  await bench.create("q.fifo", { ...FIFO, ...SHORT });
+  const create = () => bench.createTopic("t.fifo", { contentBasedDeduplication: true });
+  await create();
+  await bench.subscribe("t.fifo", "q.fifo");
+  for (const body of ["a", "b"]) await bench.publish("t.fifo", [message(body, { groupId: "g" })]);
+  await bench.deleteTopic("t.fifo");
+  await create();
+  await expect(bench.subscribe("t.fifo", "q.fifo")).rejects.toMatchObject({ code: "UNSAFE" });
+  expect(await drainWithoutLimit(bench, "q.fifo")).toEqual(["a", "b"]);
+  await bench.subscribe("t.fifo", "q.fifo");
+});
+
 test("a copy above the size limit waits until there is a dead-letter queue, and delays no other", async () => {
   const { bench, stats, publish } = await open({ maximumMessageBytes: 1_024 });
   await publish([LARGE, "small"]);

@@ -14,6 +14,7 @@ import type {
   SubscriptionTarget,
   TopicApi,
 } from "../topic-api.ts";
+import { checkDeletedTopicsHaveDrained } from "./subscription-backlog.ts";
 import {
   changedSettings,
   defaultSettings,
@@ -126,7 +127,10 @@ export class SubscriptionAdmin {
         await catalogue.confirm(context, topic, subscription?.version ?? 0);
         return { subscription, created, changed };
       }
-      const requestId = change.expectedVersion === 0 ? creating : updating;
+      const isNew = change.expectedVersion === 0;
+      if (isNew)
+        await checkDeletedTopicsHaveDrained(catalogue, context, name, change.settings.queue);
+      const requestId = isNew ? creating : updating;
       const command = { requestId, queueId: topic.entry.queueId, ...change };
       // The next pass sees from the request id whether group 0 has accepted the command.
       await catalogue.propose(context, (writer) => encodePutSubscription(writer, command));
