@@ -3,35 +3,26 @@ import { availableParallelism } from "node:os";
 import { defineConfig } from "vitest/config";
 import { BaseSequencer, type TestSpecification } from "vitest/node";
 import { V8_FLAGS } from "./packages/sim/src/campaign/v8-settings.ts";
-import {
-  BOUNDARY_TESTS,
-  CAMPAIGN_TESTS,
-  CORE_SYSTEM_TESTS,
-  EXTENDED_TESTS,
-  SLOW_UNIT_TESTS,
-  SMOKE_TEST,
-} from "./scripts/checks/test-selection.ts";
+import { BOUNDARY_TESTS, CORE_SYSTEM_TESTS, SMOKE_TEST } from "./scripts/checks/test-selection.ts";
 
 /** By default `expect.poll` gives up after one second, which a busy machine can exceed. */
 const POLLING = { poll: { timeout: 60_000 } };
 
 const dev = { resolve: { conditions: ["dev"] }, ssr: { resolve: { conditions: ["dev"] } } };
 
-/**
- * These files mock modules, so they need Vite's module runner and a process of their own.
- */
-const LOADED_BY_VITE = [
-  "packages/queue/test/hard-limits.test.ts",
-  "packages/raft/test/planted-older-term.test.ts",
-  "packages/sim/test/upgrades/newer-format.test.ts",
-];
+/** The folders whose tests import the sources. The suffix of a file decides which project runs it. */
+const SOURCE_FOLDERS =
+  "{packages/*/{src,test,planted},test/*/src,scripts,examples/*/src,bench/src}";
+const SUFFIXES = ["slow", "script", "property", "campaign", "extended"] as const;
+const withSuffix = (suffix: (typeof SUFFIXES)[number]): string =>
+  `${SOURCE_FOLDERS}/**/*.${suffix}.test.ts`;
 
 /** The slowest files. If they started last, they would run alone while the other cores are idle. */
 const LONGEST = [
   SMOKE_TEST,
-  "packages/sim/test/disks/uneven-disks.test.ts",
-  "packages/server/src/api/sqs/cluster-conformance.test.ts",
-  "packages/sim/src/run.property.test.ts",
+  "packages/sim/test/disks/uneven-disks.extended.test.ts",
+  "packages/server/src/api/sqs/cluster-conformance.extended.test.ts",
+  "packages/sim/src/run.property.campaign.test.ts",
   "test/system/formats/formats.test.ts",
   "test/system/versions/upgrade.test.ts",
   "test/system/versions/migration.test.ts",
@@ -89,10 +80,8 @@ const UNIT = {
 };
 
 const globOf = (path: string): string => (path.endsWith("/") ? `${path}**/*.test.ts` : path);
-const CAMPAIGNS = CAMPAIGN_TESTS.map(globOf);
 const CORE_SYSTEM = CORE_SYSTEM_TESTS.map(globOf);
 const BOUNDARY = BOUNDARY_TESTS.map(globOf);
-const EXTENDED = EXTENDED_TESTS.map(globOf);
 
 /** These extended tests start so many nodes that they would starve any test beside them, so they run last and alone. */
 const LARGE = [
@@ -100,9 +89,6 @@ const LARGE = [
   "test/system/cluster/scale-out.test.ts",
   "test/system/rehearsal/operator-year.test.ts",
 ];
-
-/** These extended tests import the sources of their package. */
-const IN_PACKAGES = EXTENDED.filter((path) => !path.startsWith("test/system/"));
 
 /** System tests need the build anyway, so Node loads the built packages, which is faster than Vite's module runner. */
 const BUILT = { server: { deps: { external: [/\/packages\/[^/]+\/dist\//] } } };
@@ -128,36 +114,19 @@ export default defineConfig({
         test: {
           name: "unit",
           ...UNIT,
-          include: [
-            "packages/*/src/**/*.test.ts",
-            "packages/*/test/**/*.test.ts",
-            "packages/sim/planted/**/*.test.ts",
-            "test/*/src/**/*.test.ts",
-            "scripts/**/*.test.ts",
-            "examples/*/src/*.test.ts",
-            "bench/src/*.test.ts",
-          ],
-          exclude: [
-            ...LOADED_BY_VITE,
-            ...SLOW_UNIT_TESTS,
-            ...CAMPAIGNS,
-            ...EXTENDED,
-            "**/*.property.test.ts",
-            "**/*.script.test.ts",
-            "**/node_modules/**",
-            "**/dist/**",
-          ],
+          include: [`${SOURCE_FOLDERS}/**/*.test.ts`],
+          exclude: [...SUFFIXES.map(withSuffix), "**/node_modules/**"],
         },
       },
       { ...dev, test: { name: "smoke", ...UNIT, include: [SMOKE_TEST] } },
-      { ...dev, test: { name: "slow-unit", ...UNIT, include: [...SLOW_UNIT_TESTS] } },
+      { ...dev, test: { name: "slow-unit", ...UNIT, include: [withSuffix("slow")] } },
       {
         ...dev,
         test: {
           name: "script",
           testTimeout: 180_000,
-          include: ["packages/**/*.script.test.ts", ...LOADED_BY_VITE],
-          exclude: ["**/node_modules/**", "**/dist/**"],
+          // These files mock modules or update snapshots, so they need Vite's module runner.
+          include: [withSuffix("script")],
         },
       },
       {
@@ -166,8 +135,7 @@ export default defineConfig({
           name: "property",
           ...NATIVE,
           isolate: false,
-          include: ["packages/**/*.property.test.ts"],
-          exclude: [...CAMPAIGNS, ...EXTENDED, "**/node_modules/**", "**/dist/**"],
+          include: [withSuffix("property")],
           testTimeout: 300_000,
         },
       },
@@ -177,8 +145,7 @@ export default defineConfig({
           name: "campaign",
           ...NATIVE,
           isolate: false,
-          include: CAMPAIGNS,
-          exclude: [...EXTENDED, ...LOADED_BY_VITE, "**/*.script.test.ts", "**/node_modules/**"],
+          include: [withSuffix("campaign")],
           testTimeout: 300_000,
         },
       },
@@ -195,15 +162,8 @@ export default defineConfig({
         test: {
           name: "extended",
           ...BUILT,
-          include: EXTENDED,
-          exclude: [
-            SMOKE_TEST,
-            ...CORE_SYSTEM,
-            ...BOUNDARY,
-            ...LARGE,
-            ...IN_PACKAGES,
-            "**/node_modules/**",
-          ],
+          include: ["test/system/**/*.test.ts"],
+          exclude: [SMOKE_TEST, ...CORE_SYSTEM, ...BOUNDARY, ...LARGE, "**/node_modules/**"],
           ...SYSTEM,
         },
       },
@@ -212,7 +172,7 @@ export default defineConfig({
         test: {
           name: "extended-packages",
           ...NATIVE,
-          include: IN_PACKAGES,
+          include: [withSuffix("extended")],
           ...SYSTEM,
         },
       },

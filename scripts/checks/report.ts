@@ -1,14 +1,7 @@
 /** Reads Vitest's JSON report and counts the passed, failed and skipped tests. */
 import { existsSync, readFileSync } from "node:fs";
 import type { TestKind } from "./check.ts";
-import {
-  BOUNDARY_TESTS,
-  CAMPAIGN_TESTS,
-  CORE_SYSTEM_TESTS,
-  EXTENDED_TESTS,
-  SLOW_UNIT_TESTS,
-  SMOKE_TEST,
-} from "./test-selection.ts";
+import { BOUNDARY_TESTS, CORE_SYSTEM_TESTS, SMOKE_TEST } from "./test-selection.ts";
 
 export interface Counts {
   readonly passed: number;
@@ -79,6 +72,15 @@ export function slowestOf(files: readonly TimedFile[]): TimedFile[] {
   return files.toSorted((a, b) => b.durationMs - a.durationMs).slice(0, 10);
 }
 
+/** The kind of a test file by the word before ".test.ts". */
+const KINDS_BY_SUFFIX: ReadonlyMap<string | undefined, TestKind> = new Map([
+  ["slow", "slow-unit"],
+  ["script", "script"],
+  ["property", "property"],
+  ["campaign", "campaign"],
+  ["extended", "extended"],
+]);
+
 /** Returns the Vitest project of a file. The report does not name it, so it is derived from the path. */
 export function kindOf(name: string): TestKind {
   const isIn = (paths: readonly string[]): boolean =>
@@ -86,11 +88,8 @@ export function kindOf(name: string): TestKind {
   if (isIn([SMOKE_TEST])) return "smoke";
   if (isIn(CORE_SYSTEM_TESTS)) return "system";
   if (isIn(BOUNDARY_TESTS)) return "boundary";
-  if (isIn(EXTENDED_TESTS)) return "extended";
-  if (name.endsWith(".script.test.ts")) return "script";
-  if (isIn(CAMPAIGN_TESTS)) return "campaign";
-  if (name.endsWith(".property.test.ts")) return "property";
-  return isIn(SLOW_UNIT_TESTS) ? "slow-unit" : "unit";
+  if (isIn(["test/system/"])) return "extended";
+  return KINDS_BY_SUFFIX.get(name.split(".").at(-3)) ?? "unit";
 }
 
 function failure(problem: string): Counts {

@@ -5,24 +5,10 @@ import { expect, test } from "vitest";
 import { ROOT } from "../bootstrap.mjs";
 import { kindOf } from "./report.ts";
 import { suites } from "./suites.ts";
-import {
-  BOUNDARY_TESTS,
-  CAMPAIGN_TESTS,
-  CORE_SYSTEM_TESTS,
-  EXTENDED_TESTS,
-  SLOW_UNIT_TESTS,
-  SMOKE_TEST,
-} from "./test-selection.ts";
+import { BOUNDARY_TESTS, CORE_SYSTEM_TESTS, SMOKE_TEST } from "./test-selection.ts";
 
 test("every listed test file and folder exists", () => {
-  const paths = [
-    SMOKE_TEST,
-    ...SLOW_UNIT_TESTS,
-    ...CORE_SYSTEM_TESTS,
-    ...BOUNDARY_TESTS,
-    ...EXTENDED_TESTS,
-    ...CAMPAIGN_TESTS,
-  ];
+  const paths = [SMOKE_TEST, ...CORE_SYSTEM_TESTS, ...BOUNDARY_TESTS];
   expect(paths.filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
 });
 

@@ -36,7 +36,7 @@ for (const path of files) {
   if (projects.length === 1) continue;
   console.error(
     `${path} runs in ${projects.length} projects [${projects.join(", ")}]. ` +
-      `Change vitest.config.ts so that it runs only in "${kindOf(`/${path}`)}".`,
+      `Rename it, or change vitest.config.ts, so that it runs only in "${kindOf(`/${path}`)}".`,
   );
   process.exitCode = 1;
 }

@@ -11,7 +11,7 @@ export function snippetsOf(file: URL): string[] {
   return Array.from(blocks, ([, code = ""]) => code);
 }
 
-/** Runs a snippet to its end. It is not type-checked here; snippets.test.ts does that. */
+/** Runs a snippet to its end. It is not type-checked here; snippets.campaign.test.ts does that. */
 export async function runSnippet(code: string, modules: Modules): Promise<void> {
   const { outputText } = ts.transpileModule(code, {
     compilerOptions: {

@@ -1,5 +1,5 @@
 /**
- * Access control checks that throw on failure. `authorization.test.ts` runs them on the real server. `mutants.test.ts`
+ * Access control checks that throw on failure. `authorization.campaign.test.ts` runs them on the real server. `mutants.campaign.test.ts`
  * runs them on a server with one security check disabled, and expects them to fail.
  */
 import assert from "node:assert/strict";

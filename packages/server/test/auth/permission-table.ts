@@ -1,6 +1,6 @@
 /**
  * A sample input for every call of every API, with the broker operation in which it ends. The permission comes from the
- * operation table, whose rows `broker/operations.test.ts` compares with literal values.
+ * operation table, whose rows `broker/operations.campaign.test.ts` compares with literal values.
  */
 import type { JsonObject } from "@bufbuild/protobuf";
 import type { MethodName } from "@kqueuey/contract";

@@ -9,7 +9,10 @@ import { TimerColumn } from "../timers/timer-column.ts";
 /** The number of different records that a page offers for sharing. */
 const SHARED_MAX = 8;
 
-/** Estimates of memory in 64-bit V8, without the texts. test/job-memory.test.ts compares them with the real heap. */
+/**
+ * Estimates of memory in 64-bit V8, without the texts.
+ * test/job-memory.campaign.test.ts compares them with the real heap.
+ */
 const BYTES = {
   page: 600,
   row: 16,

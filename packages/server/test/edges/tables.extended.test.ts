@@ -79,7 +79,7 @@ afterAll(() => node[Symbol.asyncDispose]());
 
 describe("on a node with edges", () => testAuthorization("a node with edges"));
 
-/** This row calls a hook of the in-memory response. src/edge/message-calls.test.ts covers it for edges. */
+/** This row calls a hook of the in-memory response. src/edge/message-calls.slow.test.ts covers it for edges. */
 const NEEDS_HOOK = "the client disconnects before the response is written";
 const ROWS = BEHAVIOURS.filter(({ behaviour }) => behaviour !== NEEDS_HOOK);
 

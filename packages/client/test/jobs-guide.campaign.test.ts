@@ -10,7 +10,7 @@ type Example = readonly [section: string, lines: readonly string[]];
 const EXPECTED: Readonly<Record<string, readonly Example[]>> = {
   "retries.md": [
     ["retry policy", ["attempt 3 succeeded after Error: the tax office is offline"]],
-    // workers-guide.test.ts also runs this program on a queue that has a dead letter.
+    // workers-guide.campaign.test.ts also runs this program on a queue that has a dead letter.
     ["dead letters", []],
   ],
   "rate-limits.md": [["limits", ["delivered order 2", "delivered order 1"]]],

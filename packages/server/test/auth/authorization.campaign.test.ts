@@ -1,6 +1,6 @@
 /**
  * Makes every call, through every API, with every kind of credential, and checks the outcome. An operation, action or
- * native method without a row in the permission table fails the test. `mutants.test.ts` verifies that the shared checks
+ * native method without a row in the permission table fails the test. `mutants.campaign.test.ts` verifies that the shared checks
  * notice when a guard is removed from the code.
  */
 import { METHOD } from "@kqueuey/contract";
