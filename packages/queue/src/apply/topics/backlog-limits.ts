@@ -26,7 +26,7 @@ const LIMITS_ATTRIBUTE = "kqueuey.backlogLimits";
 const MIB = 1024 * 1024;
 const FULL_BODY_BYTES_MAX = 256 * MIB;
 const BODY_BYTES_MAX = 1024 * MIB;
-/** While the lanes of a Raft group use this much memory, all follow-up messages wait in their sources. */
+/** While the lanes of a topic use this much memory, the follow-up messages for it wait in their sources. */
 const FOLLOW_UP_MEMORY_BYTES_MAX = 256 * MIB;
 /** A lane with fewer copies is still served while its Raft group is at the memory limit. */
 const SHORT_LANE_COPIES = 1_000;
@@ -123,7 +123,9 @@ export function refusesMessage(
     if (isFollowUp && (flags & MATCH.isKept) === 0) continue;
     if (refusesPublishes(core, queue, subscriptionAt(matches, at), flags)) return true;
   }
-  return isFollowUp && core.backlogMemory.all >= FOLLOW_UP_MEMORY_BYTES_MAX;
+  // A lane that keeps its copies can wait indefinitely, so it must not hold up the other topics of its Raft group.
+  const memory = core.rules.keepsCopies ? queue.topic?.memory : core.backlogMemory;
+  return isFollowUp && (memory?.all ?? 0) >= FOLLOW_UP_MEMORY_BYTES_MAX;
 }
 
 /** The memory budget of the nodes replaces the default capacity of a Raft group. */
