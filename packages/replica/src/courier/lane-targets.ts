@@ -73,6 +73,16 @@ export class LaneTargets {
     return target;
   }
 
+  /**
+   * Whether the lane's queue stores copies of any size once its Raft group has reached the cluster's feature level. A
+   * data group can be a moment behind group 0.
+   */
+  acceptsAnySize(laneId: number): boolean {
+    const metadata = this.#deps.metadata();
+    if (metadata === undefined || metadata.level < MANAGED_LEVEL) return false;
+    return metadata.subscriptions.lane(laneId)?.isDeadLetter === true;
+  }
+
   #resolve(metadata: QueueMachine, laneId: number): LaneTarget {
     const lane = metadata.subscriptions.lane(laneId);
     if (lane === undefined)

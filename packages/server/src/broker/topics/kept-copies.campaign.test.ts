@@ -1,7 +1,7 @@
 /** Tests that native subscriptions drop no copy, and that those of SNS do. */
 import { must } from "@kqueuey/base";
-import { encodePutSubscription, NO_REQUEST_ID } from "@kqueuey/queue";
-import { expect, test } from "vitest";
+import { DELIVERY, encodePutSubscription, NO_REQUEST_ID } from "@kqueuey/queue";
+import { expect, test, vi } from "vitest";
 import { bodiesOf, context, FIFO, message, numbered } from "../../../test/partition-bench.ts";
 import { PublishBench } from "../../../test/publish-bench.ts";
 import type { QueueAttributeChanges } from "../broker.ts";
@@ -109,6 +109,30 @@ test("a copy above the size limit waits until there is a dead-letter queue, and 
   await bench.set("q", { jobs: { attempts: 5 } });
   bench.awaitTransfers();
   expect(await bench.receive("q.dead")).toMatchObject([{ deadLetterSource: "q" }]);
+});
+
+test("a large dead letter is offered again to a Raft group that has not reached the feature level yet", async () => {
+  const bench = new PublishBench({ nodes: 3 });
+  await bench.create("q", { maximumMessageBytes: 1_024, jobs: { attempts: 5 } });
+  await bench.createTopic("t");
+  await bench.subscribe("t", "q");
+  const { engine } = bench.cluster.leaderOf(bench.groupOf("#t"));
+  const call = engine.call.bind(engine);
+  let isRefused = false;
+  vi.spyOn(engine, "call").mockImplementation((group, request, done) =>
+    call(group, request, (reply) => {
+      const outcome = reply.kind === "outcome" ? reply.outcome : undefined;
+      if (!isRefused && outcome?.kind === "delivered" && outcome.results[0] === DELIVERY.stored) {
+        isRefused = true;
+        outcome.results[0] = DELIVERY.unsuitable;
+      }
+      done(reply);
+    }),
+  );
+  await bench.publishEach("t", [LARGE]);
+  bench.awaitTransfers();
+  expect(isRefused).toBe(true);
+  expect((await bench.describeTopic("t")).stats).toMatchObject({ deadLettered: 1, dropped: 0 });
 });
 
 test("copies wait for a deleted queue without delaying the publisher, until the subscription ends too", async () => {
