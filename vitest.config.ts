@@ -32,7 +32,6 @@ const LONGEST = [
   "test/system/platforms/",
   "test/system/deploy/image.test.ts",
   "test/system/deploy/containers.test.ts",
-  "test/system/versions/client-api.test.ts",
   "test/system/deploy/operations.test.ts",
   "test/system/faults/",
   "test/system/console/",

@@ -29,7 +29,6 @@ export const BOUNDARY_TESTS: readonly string[] = Object.values({
   "stored formats": "test/system/formats/formats.test.ts",
   "a rolling upgrade": "test/system/versions/upgrade.test.ts",
   "earlier clients and commands": "test/system/versions/earlier-callers.test.ts",
-  "programs for earlier clients": "test/system/versions/client-api.test.ts",
   "the console": "test/system/console/console.test.ts",
   "the tutorial": "test/system/examples/tutorial.test.ts",
 });

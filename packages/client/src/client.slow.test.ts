@@ -2,8 +2,7 @@
 import { inspect } from "node:util";
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";
-import type { ClientOptions } from "./api/client-types.ts";
-import type { Client } from "./api/deprecated-types.ts";
+import type { ClientOptions, ClusterClient } from "./api/client-types.ts";
 import type { Transport } from "./api/transport.ts";
 import { createClient } from "./client.ts";
 import { createTestCluster, type TestClusterOptions } from "./testing/index.ts";
@@ -222,7 +221,7 @@ test("close() flushes pending sends, cancels polls and rejects later calls", asy
   const { cluster, client, queue } = await start();
   const poll = queue.receive({ waitMs: 20_000 }).catch((error: KQueueyError) => error.code);
   await cluster.settle();
-  const other: Client = createClient(cluster);
+  const other: ClusterClient = createClient(cluster);
   const send = client.queue("q").send("last");
   await client.close();
   expect(await send).toMatchObject({ sequence: 1 });

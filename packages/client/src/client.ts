@@ -15,7 +15,6 @@ import {
 import { ensureQueue } from "./admin/ensure-queue.ts";
 import { Inspector } from "./admin/inspect.ts";
 import { exportMessages, lockExport, removeMessages } from "./admin/message-exports.ts";
-import type { MoveCalls } from "./admin/move-calls.ts";
 import type {
   NewQueueAttributes,
   QueueAttributeChanges,
@@ -23,7 +22,6 @@ import type {
   WithDeadLetterQueue,
 } from "./api/attribute-types.ts";
 import type { ClientOptions, ClusterClient } from "./api/client-types.ts";
-import type { InferredClient, JobClient } from "./api/deprecated-types.ts";
 import type {
   ExportedPage,
   ExportOptions,
@@ -150,7 +148,7 @@ const START_MOVE_TASK: RulesOf<StartMoveTaskOptions> = {
  */
 export function createClient(
   options?: Omit<ClientOptions, "endpoints"> & { readonly endpoints?: never },
-): InferredClient;
+): ClusterClient;
 /**
  * Creates a {@link ClusterClient} for the cluster at `endpoints`. It connects on first use. Throws `INVALID_ARGUMENT`
  * for invalid options. It reads neither endpoints nor an access key from the environment.
@@ -169,12 +167,7 @@ export function createClient(
  * await client.close();
  * ```
  */
-export function createClient(options: ClientOptions): InferredClient;
-/**
- * `ReturnType` and mocking libraries use this last overload, so existing test doubles need no further members.
- * @hidden
- */
-export function createClient(options: ClientOptions): JobClient;
+export function createClient(options: ClientOptions): ClusterClient;
 export function createClient(options: Partial<ClientOptions> = {}): ClusterClient {
   // JavaScript callers may pass null.
   const given: Partial<ClientOptions> | null = withEnvironment(options);
@@ -183,7 +176,7 @@ export function createClient(options: Partial<ClientOptions> = {}): ClusterClien
   );
 }
 
-class PooledClient implements ClusterClient, MoveCalls {
+class PooledClient implements ClusterClient {
   readonly #pool: Pool;
   readonly #rpc: RpcClient;
   readonly #ids: RequestIds;

@@ -6,7 +6,6 @@
  */
 export type { AccessKey, ErrorCode, ErrorDetails } from "@kqueuey/contract";
 export { KQueueyError } from "@kqueuey/contract";
-export { type MoveCalls, moveCallsOf } from "./admin/move-calls.ts";
 export type {
   AccessKeyInfo,
   AccessKeyLimits,
@@ -47,26 +46,6 @@ export type {
   ClientOptions,
   ClusterClient,
 } from "./api/client-types.ts";
-export type {
-  AdminClient,
-  Client,
-  Handler,
-  HandlerContext,
-  InferredClient,
-  InferredQueue,
-  JobClient,
-  JobContext,
-  JobHandler,
-  JobQueue,
-  KQueueyClient,
-  ListQueueFiguresOptions,
-  Queue,
-  QueueFigureSort,
-  QueueFigures,
-  QueueFiguresPage,
-  Topic,
-  Worker,
-} from "./api/deprecated-types.ts";
 export type {
   ExportedMessage,
   ExportedPage,
@@ -202,9 +181,6 @@ export type {
 } from "./api/worker-list-types.ts";
 export { createClient } from "./client.ts";
 export { type AdminClientOptions, createAdminClient } from "./cluster/create-admin-client.ts";
-export { clusterFetch } from "./connections/cluster-fetch.ts";
-export type { ClusterFetch } from "./connections/identity-check.ts";
-export { explainTlsFailure } from "./connections/tls-failure.ts";
 export { Postpone } from "./failures/postpone.ts";
 export { RetryLater, type RetryLaterOptions } from "./failures/retry-later.ts";
 export { linesOf } from "./producer/lines.ts";

@@ -3,7 +3,7 @@ import { execFileSync } from "node:child_process";
 import { dirname, join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { type ClusterClient, createAdminClient, createClient, moveCallsOf } from "@kqueuey/client";
+import { type ClusterClient, createAdminClient, createClient } from "@kqueuey/client";
 import { expect, test } from "vitest";
 import { edgesOf } from "../edges/edge-processes.ts";
 import type { Cluster } from "../harness/cluster.ts";
@@ -171,7 +171,7 @@ async function useLevelDependentCalls(
   );
   await expect.poll(() => worker.stats()).toMatchObject({ completed: 1, running: 1 });
   await worker.stop();
-  await moveCallsOf(client).lockExport(name, "", "holder");
+  await client.lockExport(name, "", "holder");
   await queue.sendBatch([KEYED_JOB, { body: "purged", slot: "other", key: "other" }]);
   await queue.tombstone(await queue.receive({ maxMessages: 1, waitMs: 20_000 }));
   // The purge cancels this running job.

@@ -3,7 +3,8 @@
  * one of the user's endpoints. An advertised address is used only if it is as secure as the endpoints, and it gets the
  * access key only after it has reported the cluster's identity.
  */
-import { type ClusterFetch, type ClusterStatus, clusterFetch } from "@kqueuey/client";
+import type { ClusterStatus } from "@kqueuey/client";
+import { clusterFetch } from "@kqueuey/client/cluster-fetch";
 import { CLUSTER_HEADER, isDowngrade, isRecord, NO_IDENTITY, NODE_HEADER } from "@kqueuey/contract";
 import { caOf } from "../contexts/ca-file.ts";
 import { namesMember } from "../contexts/learn-members.ts";
@@ -34,7 +35,7 @@ export class NodeHttp {
   readonly isProxied: boolean;
   readonly #endpoints: readonly string[];
   readonly #authHeaders: Readonly<Record<string, string>>;
-  readonly #send: ClusterFetch;
+  readonly #send: ReturnType<typeof clusterFetch>;
   readonly #identity: string | undefined;
 
   constructor(context: CliContext, options: TargetOptions, status: ClusterStatus) {

@@ -4,12 +4,12 @@
  * from a holder that has crashed. No clocks are compared.
  */
 import { randomUUID } from "node:crypto";
-import type { MoveCalls } from "@kqueuey/client";
+import type { ClusterClient } from "@kqueuey/client";
 import { type ErrorCode, KQueueyError } from "@kqueuey/contract";
 import type { SideDeps } from "./sides.ts";
 
 interface LockedQueue {
-  readonly client: Pick<MoveCalls, "lockExport">;
+  readonly client: Pick<ClusterClient, "lockExport">;
   readonly name: string;
 }
 

@@ -7,7 +7,6 @@
  */
 import { createHash } from "node:crypto";
 import type { ExportedMessage, ExportedPage, SendOrder } from "@kqueuey/client";
-import { moveCallsOf } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
 import type { ClusterQueue } from "./cluster-queue.ts";
 import { keyOf, type MovedMessage, timesOf } from "./message.ts";
@@ -68,7 +67,7 @@ export class QueueSource implements Source {
     this.traits = queue.traits;
     this.#queue = queue;
     this.#deps = deps;
-    this.#lock = new QueueLock({ client: moveCallsOf(queue.client), name: queue.name }, deps);
+    this.#lock = new QueueLock({ client: queue.client, name: queue.name }, deps);
   }
 
   async *scan(): AsyncIterable<readonly MovedMessage[]> {

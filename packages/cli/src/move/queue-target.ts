@@ -3,7 +3,7 @@
  * message of a slot is the newer one. Any other batch is sent, as is every batch below feature level 8.
  */
 import { randomInt, randomUUID } from "node:crypto";
-import { type ImportedMessage, type ImportResult, moveCallsOf } from "@kqueuey/client";
+import type { ImportedMessage, ImportResult } from "@kqueuey/client";
 import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { ClusterQueue } from "./cluster-queue.ts";
 import { batchesOf, delayOf, keyOf, type MovedMessage, timeToLiveOf } from "./message.ts";
@@ -89,7 +89,7 @@ export class QueueTarget implements Target {
     if (!this.#canImport) return false;
     const { client, name } = this.#queue;
     try {
-      const results = await moveCallsOf(client).importMessages(name, this.#convert(batch));
+      const results = await client.importMessages(name, this.#convert(batch));
       for (const [at, result] of results.entries()) this.#record(batch[at], result);
     } catch (error) {
       if (!KQueueyError.is(error) || error.code !== "UNSUPPORTED") throw error;

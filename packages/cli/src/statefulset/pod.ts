@@ -4,7 +4,8 @@
  */
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { type ClusterAdmin, clusterFetch } from "@kqueuey/client";
+import type { ClusterAdmin } from "@kqueuey/client";
+import { clusterFetch } from "@kqueuey/client/cluster-fetch";
 import { loadConfig, readAccessKeys, type ServerConfig } from "@kqueuey/server";
 import { readText } from "../args/input/text-file.ts";
 import { adminFor } from "../cluster/admin-command.ts";

@@ -7,12 +7,16 @@ import { readFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, onTestFinished, test } from "vitest";
-import type { Client } from "../api/deprecated-types.ts";
+import type { ClusterClient } from "../api/client-types.ts";
 import { startTestCluster } from "../testing/index.ts";
 
 const FILE = fileURLToPath(new URL("../../testdata/attributes/client.txt", import.meta.url));
 
-async function run(client: Client, queue: string, input: string): Promise<readonly string[]> {
+async function run(
+  client: ClusterClient,
+  queue: string,
+  input: string,
+): Promise<readonly string[]> {
   const results: string[] = [];
   for (const step of input.split(" ; ")) {
     const attributes = JSON.parse(step.slice(step.indexOf(" ")));

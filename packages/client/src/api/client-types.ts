@@ -7,7 +7,7 @@ import type {
   WantedQueueAttributes,
   WithDeadLetterQueue,
 } from "./attribute-types.ts";
-import type { ExportedPage, ExportOptions } from "./export-types.ts";
+import type { ExportedPage, ExportOptions, ImportedMessage, ImportResult } from "./export-types.ts";
 import type { FindOptions, FoundPage } from "./find-types.ts";
 import type {
   Explanation,
@@ -191,6 +191,17 @@ export interface ClusterClient extends AsyncDisposable {
    * does, pause the queue, export them, store them there, and then remove them.
    */
   exportMessages(name: string, options?: ExportOptions): Promise<ExportedPage>;
+  /** Stores up to 1,000 exported messages, none of which replaces a newer one. After an error, repeat the call. */
+  importMessages(
+    name: string,
+    messages: readonly ImportedMessage[],
+    options?: CallOptions,
+  ): Promise<readonly ImportResult[]>;
+  /**
+   * Sets the token of the lock that `kqueuey move` holds on a queue, if the current token is `expected`. Returns the
+   * token after the call. An empty token means that the lock is free.
+   */
+  lockExport(name: string, expected: string, token: string, options?: CallOptions): Promise<string>;
   /** Deletes up to 1,000 exported messages, unless they are in flight or have been replaced in their slots. */
   removeMessages(name: string, handles: readonly string[], options?: CallOptions): Promise<void>;
   /**

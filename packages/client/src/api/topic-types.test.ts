@@ -1,17 +1,6 @@
 /** Compile-time tests of the public types for topics. */
 import { expectTypeOf, test } from "vitest";
-import type {
-  createClient,
-  Filter,
-  JobClient,
-  JobContext,
-  JobQueue,
-  NewMessage,
-  Queue,
-  SubscribeOptions,
-  Topic,
-} from "../index.ts";
-import { type LocalCluster, startTestCluster } from "../testing/index.ts";
+import type { Filter, MessageContext, SubscribeOptions, TopicHandle } from "../index.ts";
 
 interface Order {
   readonly kind: "placed" | "paid";
@@ -42,39 +31,22 @@ test("a filter rejects unknown properties, values of another type and a value wi
 });
 
 test("only a filter on the body is checked against the data type", () => {
-  const use = (orders: Topic<Order>) =>
+  const use = (orders: TopicHandle<Order>) =>
     orders.subscribe("q", { filterScope: "attributes", filter: { total: ["high"] } });
   expectTypeOf(use).toBeFunction();
   expectTypeOf<{ filter: { total: ["high"] } }>().not.toExtend<SubscribeOptions<Order>>();
 });
 
 test("a topic handle can be the target of a follow-up message, and can be used without its data type", () => {
-  const use = (context: JobContext, orders: Topic<Order>, data: Order): Topic => {
+  const use = (context: MessageContext, orders: TopicHandle<Order>, data: Order): TopicHandle => {
     context.send(orders, { data });
     return orders;
   };
   expectTypeOf(use).toBeFunction();
 });
 
-test("test doubles that know nothing about topics still have the client's types", () => {
-  type Double = Omit<JobClient, "topic" | `${string}Topic${string}` | "listSubscriptions">;
-  expectTypeOf<Double>().toExtend<JobClient>();
-  expectTypeOf<Double>().toExtend<ReturnType<typeof createClient>>();
-  const send: JobContext["send"] = (_queue: JobQueue | Queue | string, _message: NewMessage) => {};
-  const inferred: JobContext["send"] = (queue) => void (typeof queue === "string" || queue.name);
-  expectTypeOf([send, inferred]).toBeArray();
-});
-
-test("a double of the test cluster needs no topics, and the real test cluster has them", () => {
-  type Double = Omit<LocalCluster, "client"> & { client(): JobClient };
-  expectTypeOf<Double>().toExtend<LocalCluster>();
-  expectTypeOf<() => Promise<Double>>().toExtend<() => ReturnType<typeof startTestCluster>>();
-  const use = async () => (await startTestCluster()).client().topic<Order>("orders");
-  expectTypeOf(use).returns.resolves.toEqualTypeOf<Topic<Order>>();
-});
-
 test("a published message has the options of a send, apart from slots and results", () => {
-  type Option = keyof Exclude<Parameters<Topic<Order>["publish"]>[0], string | Uint8Array>;
+  type Option = keyof Exclude<Parameters<TopicHandle<Order>["publish"]>[0], string | Uint8Array>;
   expectTypeOf<"key" | "delayMs" | "at" | "priority" | "ttlMs">().toExtend<Option>();
   expectTypeOf<Extract<Option, "slot" | "maxDelayMs" | "keepResultMs">>().toBeNever();
 });

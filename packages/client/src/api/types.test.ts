@@ -1,23 +1,17 @@
 /** Compile-time tests of the public types. */
 import { describe, expectTypeOf, test } from "vitest";
 import type {
-  Client,
   ClientOptions,
+  ClusterClient,
   ErrorCode,
-  Handler,
-  HandlerContext,
-  JobClient,
-  JobContext,
-  JobHandler,
-  JobQueue,
-  KQueueyClient,
   KQueueyError,
   Message,
+  MessageContext,
   NewMessage,
-  Queue,
   QueueAttributeChanges,
+  QueueHandle,
   Sent,
-  Worker,
+  WorkerHandle,
 } from "../index.ts";
 
 describe("the public types", () => {
@@ -31,29 +25,25 @@ describe("the public types", () => {
   });
 
   test("queue and message methods have their documented return types", () => {
-    expectTypeOf<Queue["send"]>().returns.resolves.toEqualTypeOf<Sent>();
-    expectTypeOf<Queue["receive"]>().returns.resolves.toEqualTypeOf<Message[]>();
-    expectTypeOf<Queue["work"]>().returns.toEqualTypeOf<Worker>();
-    expectTypeOf<Queue["messages"]>().returns.toExtend<AsyncIterable<Message>>();
+    expectTypeOf<QueueHandle["send"]>().returns.resolves.toEqualTypeOf<Sent>();
+    expectTypeOf<QueueHandle["receive"]>().returns.resolves.toEqualTypeOf<Message[]>();
+    expectTypeOf<QueueHandle["work"]>().returns.toEqualTypeOf<WorkerHandle>();
+    expectTypeOf<QueueHandle["messages"]>().returns.toExtend<AsyncIterable<Message>>();
     expectTypeOf<Message["ack"]>().returns.resolves.toBeBoolean();
     expectTypeOf<Message["json"]>().returns.toBeUnknown();
   });
 
   test("handlers may be sync or async", () => {
-    type Handler = Parameters<Queue["work"]>[0];
+    type Handler = Parameters<QueueHandle["work"]>[0];
     expectTypeOf<(message: Message) => void>().toExtend<Handler>();
     expectTypeOf<(message: Message) => Promise<void>>().toExtend<Handler>();
   });
 
-  test("the job control interfaces extend the earlier ones, which need no job control members", () => {
-    expectTypeOf<JobClient>().toExtend<KQueueyClient>();
-    expectTypeOf<JobQueue<number>>().toExtend<Queue<number>>();
-    expectTypeOf<Handler<number>>().toExtend<JobHandler<number>>();
-    expectTypeOf<{ signal: AbortSignal }>().toExtend<HandlerContext>();
-  });
-
   test("a queue's result type applies to its handlers, to call and to result", () => {
-    const use = async (client: JobClient, context: JobContext): Promise<JobQueue<string>> => {
+    const use = async (
+      client: ClusterClient,
+      context: MessageContext,
+    ): Promise<QueueHandle<string>> => {
       const lengths = client.queue<string, number>("lengths");
       lengths.work(async ({ data }) => data.length);
       expectTypeOf<() => string>().not.toExtend<Parameters<typeof lengths.work>[0]>();
@@ -68,7 +58,7 @@ describe("the public types", () => {
 
   test("a test double gets a NewMessage, which cannot have a numeric priority", () => {
     const sent: NewMessage[] = [];
-    const queue: Pick<JobQueue, "send"> = {
+    const queue: Pick<QueueHandle, "send"> = {
       send: async (message) => ({ messageId: "id", sequence: sent.push(message) }),
     };
     expectTypeOf({ body: "ticket", priority: 5 }).not.toExtend<NewMessage>();
@@ -76,7 +66,7 @@ describe("the public types", () => {
   });
 
   test("a follow-up message must have the data type of its queue handle", () => {
-    const chain = (context: JobContext, numbers: JobQueue<number>): void => {
+    const chain = (context: MessageContext, numbers: QueueHandle<number>): void => {
       context.send(numbers, { data: 7 });
       context.send("texts", { data: "seven" });
       type ForNumbers = Parameters<typeof context.send<number>>[1];
@@ -96,8 +86,8 @@ describe("the public types", () => {
   });
 
   test("clients and workers are async-disposable, and error codes have the ErrorCode type", () => {
-    expectTypeOf<Client>().toExtend<AsyncDisposable>();
-    expectTypeOf<Worker>().toExtend<AsyncDisposable>();
+    expectTypeOf<ClusterClient>().toExtend<AsyncDisposable>();
+    expectTypeOf<WorkerHandle>().toExtend<AsyncDisposable>();
     expectTypeOf<KQueueyError["code"]>().toEqualTypeOf<ErrorCode>();
   });
 });

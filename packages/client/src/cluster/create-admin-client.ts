@@ -2,7 +2,6 @@
 import { authorizationOf } from "@kqueuey/contract";
 import type { ClusterAdmin } from "../api/admin-types.ts";
 import type { ClientOptions } from "../api/client-types.ts";
-import type { AdminClient } from "../api/deprecated-types.ts";
 import { contained } from "../async/warning.ts";
 import { clusterFetch } from "../connections/cluster-fetch.ts";
 import { checkEndpoints } from "../connections/endpoint.ts";
@@ -50,11 +49,6 @@ export function createAdminClient(
  * ```
  */
 export function createAdminClient(given: AdminClientOptions): ClusterAdmin;
-/**
- * `ReturnType` and mocking libraries use this last overload, so existing test doubles need no further members.
- * @hidden
- */
-export function createAdminClient(given: AdminClientOptions): Required<AdminClient>;
 export function createAdminClient(given: Partial<AdminClientOptions> = {}): ClusterAdmin {
   const options = checkOptions("createAdminClient", withEnvironment(given), RULES);
   const { accessKey, onWaiting } = options;

@@ -1,7 +1,7 @@
 /** Tests that long polls take turns when a client has more of them than it may run concurrently. */
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";
-import type { JobQueue } from "../api/deprecated-types.ts";
+import type { QueueHandle } from "../api/queue-handle-types.ts";
 import { createClient } from "../client.ts";
 import { createTestCluster } from "../testing/index.ts";
 
@@ -14,7 +14,7 @@ async function start(ending = "") {
   return { cluster, client, queues: names.map((name) => client.queue(name)) };
 }
 
-const outcome = (polled: ReturnType<JobQueue["receive"]>): Promise<string> =>
+const outcome = (polled: ReturnType<QueueHandle["receive"]>): Promise<string> =>
   polled.then(
     (messages) => messages.map(({ text }) => text).join() || "nothing",
     (error: unknown) => (KQueueyError.is(error) ? error.code : String(error)),

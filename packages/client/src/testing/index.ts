@@ -1,5 +1,4 @@
 /** In-process KQueuey clusters for testing programs that use the client. Start with {@link startTestCluster}. */
-export type { InferredCluster, LocalCluster } from "../api/deprecated-types.ts";
 export type {
   Duration,
   InProcessCluster,

@@ -18,7 +18,7 @@ export class SharedEngine {
   readonly #timers: Timers;
   readonly #cluster = new MemoryCluster({ startMs: Date.now() });
   readonly #endpoints = new MemoryEndpoints(this.#cluster, {
-    faults: { lostAnswers: 0, lateFrames: 0, deadLeaders: 0 },
+    faults: { lostResponses: 0, lateFrames: 0, deadLeaders: 0 },
     seed: 0,
     onEvent: noop,
     onCall: noop,

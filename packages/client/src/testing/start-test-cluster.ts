@@ -7,7 +7,6 @@ import { fileURLToPath } from "node:url";
 import { isRecord, KQueueyError } from "@kqueuey/contract";
 import { declareFile, MemoryCluster, MemoryEndpoints } from "@kqueuey/server/testing";
 import type { ClientOptions, ClusterClient } from "../api/client-types.ts";
-import type { InferredCluster, LocalCluster } from "../api/deprecated-types.ts";
 import type { Duration, InProcessCluster, SqsClientConfig } from "../api/test-cluster-types.ts";
 import type { SocketEvents, StreamSocket, Transport } from "../api/transport.ts";
 import { createClient } from "../client.ts";
@@ -42,11 +41,6 @@ export interface TestFaults {
   /** One in this many responses is lost together with its connection. Default: 20. The value 0 disables the fault. */
   readonly lostResponses?: number;
   /**
-   * @deprecated Use {@link TestFaults.lostResponses}, which takes precedence if both are set.
-   * @hidden
-   */
-  readonly lostAnswers?: number;
-  /**
    * One in this many requests and responses is delayed by up to 500 ms. Default: 10. The value 0 disables the fault.
    */
   readonly lateFrames?: number;
@@ -76,12 +70,6 @@ export interface TestFaults {
  * await kq.stop();
  * ```
  */
-export function startTestCluster(options?: StartTestClusterOptions): Promise<InferredCluster>;
-/**
- * `ReturnType` and mocking libraries use this last overload, so existing test doubles need no further members.
- * @hidden
- */
-export function startTestCluster(options?: StartTestClusterOptions): Promise<LocalCluster>;
 export async function startTestCluster(
   options: StartTestClusterOptions = {},
 ): Promise<InProcessCluster> {
@@ -105,7 +93,7 @@ const OPTIONS: RulesOf<StartTestClusterOptions> = {
   now: checkedLater,
   faults: checkedLater,
 };
-const FAULTS: RulesOf<Omit<TestFaults, "lostAnswers">> = {
+const FAULTS: RulesOf<TestFaults> = {
   seed: checkedLater,
   lostResponses: checkedLater,
   lateFrames: checkedLater,
@@ -275,19 +263,19 @@ class RunningCluster implements InProcessCluster {
   }
 }
 
-const NO_FAULTS = { lostAnswers: 0, lateFrames: 0, deadLeaders: 0 };
+const NO_FAULTS = { lostResponses: 0, lateFrames: 0, deadLeaders: 0 };
 
 function checkFaults(faults: TestFaults): typeof NO_FAULTS {
-  rejectUnknownOptions("faults", { ...faults, lostAnswers: undefined }, FAULTS);
+  rejectUnknownOptions("faults", faults, FAULTS);
   // JavaScript callers may omit the seed.
   const { seed }: Partial<TestFaults> = faults;
-  const rates = { lostAnswers: 20, lateFrames: 10, deadLeaders: 50, ...faults, seed };
+  const rates = { lostResponses: 20, lateFrames: 10, deadLeaders: 50, ...faults, seed };
   for (const [name, value] of Object.entries(rates)) {
     if (Number.isSafeInteger(value) && value >= 0 && value < 2 ** 31) continue;
     const text = `faults.${name} is ${String(value)}; it must be a non-negative integer`;
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
-  return { ...rates, lostAnswers: faults.lostResponses ?? rates.lostAnswers };
+  return rates;
 }
 
 function pathOf(file: unknown): string {

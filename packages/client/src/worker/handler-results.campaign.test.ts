@@ -5,7 +5,7 @@
 import { runInNewContext } from "node:vm";
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";
-import type { JobQueue } from "../api/deprecated-types.ts";
+import type { QueueHandle } from "../api/queue-handle-types.ts";
 import type { Message } from "../api/types.ts";
 import { createClient } from "../client.ts";
 import { createTestCluster, startTestCluster } from "../testing/index.ts";
@@ -110,7 +110,7 @@ test("an errorText that returns no string is reported, and the message is retrie
   await kq.stop();
 });
 
-test.each<[string, (message: Message, queue: JobQueue) => Promise<unknown>, number]>([
+test.each<[string, (message: Message, queue: QueueHandle) => Promise<unknown>, number]>([
   ["acknowledges its message", (message) => message.ack(), 1],
   ["acknowledges its message through the queue", (message, queue) => queue.tombstone([message]), 1],
   ["releases its message", (message) => message.release({ delayMs: 40_000 }), 2],

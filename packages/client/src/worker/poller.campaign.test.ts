@@ -1,7 +1,7 @@
 /** Tests how many polls a worker makes, and when. */
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";
-import type { JobQueue } from "../api/deprecated-types.ts";
+import type { QueueHandle } from "../api/queue-handle-types.ts";
 import { createClient } from "../client.ts";
 import { createTestCluster } from "../testing/index.ts";
 
@@ -54,7 +54,7 @@ test("concurrent polls leave a permit for the worker of each of 200 queues", asy
   await Promise.all(workers.map((worker) => worker.stop()));
 });
 
-test.each<[string, (queue: JobQueue, signal: AbortSignal) => void]>([
+test.each<[string, (queue: QueueHandle, signal: AbortSignal) => void]>([
   ["a worker", (queue, signal) => void queue.work(() => {}, { waitMs: 0, signal })],
   ["a messages() loop", (queue, signal) => void queue.messages({ waitMs: 0, signal }).next()],
 ])("%s with waitMs 0 pauses between empty polls", async (_, begin) => {

@@ -1,7 +1,7 @@
 /** Tests workers and `messages()`: concurrency, lease renewal, retries, timeouts and graceful shutdown. */
 import { KQueueyError } from "@kqueuey/contract";
 import { describe, expect, test } from "vitest";
-import type { JobContext } from "../api/deprecated-types.ts";
+import type { MessageContext } from "../api/queue-handle-types.ts";
 import type { Message } from "../api/types.ts";
 import { createClient } from "../client.ts";
 import { createTestCluster, type TestRequest, type Verdict } from "../testing/index.ts";
@@ -27,11 +27,11 @@ async function start() {
 function gate() {
   const started: {
     message: Message;
-    context: JobContext;
+    context: MessageContext;
     finish: () => void;
     fail: (e: unknown) => void;
   }[] = [];
-  const handler = (message: Message, context: JobContext): Promise<void> =>
+  const handler = (message: Message, context: MessageContext): Promise<void> =>
     new Promise((resolve, reject) => {
       started.push({ message, context, finish: resolve, fail: reject });
     });

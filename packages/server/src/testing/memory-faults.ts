@@ -7,7 +7,7 @@ import { between, Prng } from "@kqueuey/base";
 /** The rate of each fault, as "one in N". 0 disables a fault. */
 export interface FaultRates {
   /** Responses whose connection is reset before the client receives them. */
-  readonly lostAnswers: number;
+  readonly lostResponses: number;
   /** Frames that are delayed by up to half a second. */
   readonly lateFrames: number;
   /** Calls during which the leader crashes. */
@@ -35,7 +35,7 @@ export class MemoryFaults {
   }
 
   losesResponse(): boolean {
-    return oneIn(this.#rates.lostAnswers, this.#responses);
+    return oneIn(this.#rates.lostResponses, this.#responses);
   }
 
   /** The delay of the next frame, which is usually 0. */

@@ -1,7 +1,6 @@
 /** Tests on every layout that a message from another queue never cancels a dead letter of unknown relative age. */
 import assert from "node:assert/strict";
 import { expect, test } from "vitest";
-import { moveCallsOf } from "../../../../packages/client/src/index.ts";
 import type { Caller } from "./caller.ts";
 import { create, failAll, infallible } from "./generators/dead-letters.ts";
 import { inOwnRound } from "./generators/moves.ts";
@@ -33,7 +32,7 @@ test.each(["moved", "imported"])(
       const id = await deadLetter(caller, "new");
       const imported = { importId: "i", message, order: { source: 0, sequence: 1 } };
       if (how === "moved") await move(caller, "old", "new");
-      else await moveCallsOf(client).importMessages("new", [imported]);
+      else await client.importMessages("new", [imported]);
 
       await assert.rejects(client.queue("new").redrive(id), /slot of the message is occupied/);
       assert.deepEqual(await move(caller, "dead"), { moved: 0, skipped: 1 });

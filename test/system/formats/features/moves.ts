@@ -1,6 +1,6 @@
 /** Defines the state of imports and move tasks that the fixtures hold from feature level 8. */
 import assert from "node:assert/strict";
-import { type ImportedMessage, moveCallsOf } from "@kqueuey/client";
+import type { ImportedMessage } from "@kqueuey/client";
 import { until } from "../../harness/until.ts";
 import { drain, type Feature, textsOf } from "./feature.ts";
 
@@ -11,18 +11,16 @@ const KEYED: ImportedMessage = { importId: "keyed", message: { body: "keyed", ke
 export const IMPORTS: Feature = {
   async write({ client, name }) {
     await client.createQueue(name);
-    const calls = moveCallsOf(client);
-    const [keyed] = await calls.importMessages(name, [KEYED, inSlot("stored", SOURCE, 5)]);
-    await calls.importMessages(name, [inSlot("refused", SOURCE, 3)]);
-    await calls.lockExport(name, "", "holder");
+    const [keyed] = await client.importMessages(name, [KEYED, inSlot("stored", SOURCE, 5)]);
+    await client.importMessages(name, [inSlot("refused", SOURCE, 3)]);
+    await client.lockExport(name, "", "holder");
     return [keyed?.id ?? ""];
   },
 
   async check({ client, name, notes: [id], isRestored }) {
-    const calls = moveCallsOf(client);
-    assert.equal(await calls.lockExport(name, "", "other"), "holder");
+    assert.equal(await client.lockExport(name, "", "other"), "holder");
     const late = [KEYED, inSlot("unrelated", SOURCE + 1, 6)];
-    assert.deepEqual(await calls.importMessages(name, late), [
+    assert.deepEqual(await client.importMessages(name, late), [
       { outcome: "duplicate", id },
       { outcome: "conflict", id: undefined },
     ]);
@@ -31,9 +29,9 @@ export const IMPORTS: Feature = {
     assert.equal(stored?.order?.sequence, 5);
     // A restored cluster gets a new identity, which changes the source of every order.
     if (isRestored) return;
-    const [older] = await calls.importMessages(name, [inSlot("older", SOURCE, 4)]);
+    const [older] = await client.importMessages(name, [inSlot("older", SOURCE, 4)]);
     assert.equal(older?.outcome, "superseded");
-    await calls.importMessages(name, [inSlot("newer", SOURCE, 6)]);
+    await client.importMessages(name, [inSlot("newer", SOURCE, 6)]);
     assert.deepEqual(textsOf(await drain(client.queue(name), 1)), ["newer"]);
   },
 };

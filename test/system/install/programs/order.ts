@@ -1,9 +1,8 @@
 /** A user's TypeScript program. Old and new compilers type-check it, and tsx runs it. */
-import { type Client, type ClusterClient, createClient, type Message } from "@kqueuey/client";
+import { type ClusterClient, createClient, type Message } from "@kqueuey/client";
 import { startTestCluster } from "@kqueuey/client/testing";
 
-/** This function keeps the deprecated types, so that every compiler checks that the recommended ones fit them. */
-async function workOnOne(client: Client): Promise<Message> {
+async function workOnOne(client: ClusterClient): Promise<Message> {
   await client.ensureQueue("typescript");
   const orders = client.queue("typescript");
   await orders.send({ body: "order 1", attributes: { kind: "test" } });

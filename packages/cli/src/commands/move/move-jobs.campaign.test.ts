@@ -1,5 +1,5 @@
 /** Tests what `kqueuey move` does with slots, keys and a second move from its source. */
-import { type BodyMessage, type ClusterClient, KQueueyError, moveCallsOf } from "@kqueuey/client";
+import { type BodyMessage, type ClusterClient, KQueueyError } from "@kqueuey/client";
 import { expect, test } from "vitest";
 import { setUp } from "../../testing/command-line.ts";
 
@@ -84,7 +84,7 @@ test("a move is refused while another renews the lock of its source", async () =
   const client = await cli.client("a", "b");
   let token = "";
   cli.spy.beforeCall = async () => {
-    token = await moveCallsOf(client).lockExport("a", token, `${token}x`);
+    token = await client.lockExport("a", token, `${token}x`);
   };
   expect(await cli.run("move", "a", "b")).toMatchObject({
     code: 2,

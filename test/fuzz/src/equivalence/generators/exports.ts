@@ -1,5 +1,5 @@
 /** Generates the calls with which a mover reads, stores and removes messages. */
-import { type ExportedMessage, moveCallsOf } from "../../../../../packages/client/src/index.ts";
+import type { ExportedMessage } from "../../../../../packages/client/src/index.ts";
 import type { Caller } from "../caller.ts";
 import { inPromisedOrder } from "../freedoms.ts";
 import { callText, step } from "../step.ts";
@@ -54,7 +54,7 @@ export const EXPORT_GENERATORS = {
         const all = await exportAll(caller, JOBS.name);
         const order = all.find((each) => each.message.slot === label)?.order;
         if (order === undefined) return [];
-        const results = await moveCallsOf(caller.client).importMessages(JOBS.name, [
+        const results = await caller.client.importMessages(JOBS.name, [
           { importId: `older-${label}`, message, order: { source: order.source, sequence: 0 } },
           { importId: `foreign-${label}`, message, order: { source: 0, sequence: 1 } },
         ]);
@@ -69,7 +69,7 @@ export const EXPORT_GENERATORS = {
       const { name } = choices.queue();
       const expected = choices.random.pick(["", "a"]);
       const token = choices.random.pick(["", "a", "b"]);
-      const run = ({ client }: Caller) => moveCallsOf(client).lockExport(name, expected, token);
+      const run = ({ client }: Caller) => client.lockExport(name, expected, token);
       return [step(callText("lockExport", name, expected, token), run)];
     },
   },

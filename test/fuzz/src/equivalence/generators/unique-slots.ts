@@ -4,7 +4,6 @@
  */
 import assert from "node:assert/strict";
 import { must } from "@kqueuey/base";
-import { moveCallsOf } from "../../../../../packages/client/src/index.ts";
 import type { Caller } from "../caller.ts";
 import { callText, type Step } from "../step.ts";
 import { ROUND_MS } from "../timing.ts";
@@ -81,7 +80,7 @@ const MOVE = scenario("uniqueMove", async (caller) => {
   await queue.send({ body: "kept", slot: "s" });
   await repartition(caller);
   const store = async () =>
-    (await moveCallsOf(caller.client).importMessages(NAME, [{ importId: "i", message, order }]))[0];
+    (await caller.client.importMessages(NAME, [{ importId: "i", message, order }]))[0];
   assert.equal((await store())?.outcome, "conflict");
   assert.deepEqual(await textsIn(caller, NAME), ["kept"]);
   await queue.cancel({ slot: "s" });

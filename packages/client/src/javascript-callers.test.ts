@@ -1,13 +1,13 @@
-/** Tests usage that earlier releases accepted and that stricter validation or new members must not break. */
+/** Tests common usage that the strict validation of arguments must accept, much of it from untyped JavaScript. */
 
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { js } from "../test/untyped.ts";
-import type { Client, Queue } from "./index.ts";
-import { type LocalCluster, startTestCluster } from "./testing/index.ts";
+import type { ClusterClient, QueueHandle } from "./index.ts";
+import { type InProcessCluster, startTestCluster } from "./testing/index.ts";
 
-let kq: LocalCluster;
-let client: Client;
-let queue: ReturnType<Client["queue"]>;
+let kq: InProcessCluster;
+let client: ClusterClient;
+let queue: QueueHandle;
 
 beforeEach(async () => {
   kq = await startTestCluster();
@@ -20,7 +20,7 @@ afterEach(async () => {
   await kq.stop();
 });
 
-async function textsOf(from: Queue): Promise<string[]> {
+async function textsOf(from: QueueHandle): Promise<string[]> {
   return (await from.receive({ maxMessages: 10 })).map(({ text }) => text);
 }
 
