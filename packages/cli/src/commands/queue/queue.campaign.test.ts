@@ -107,6 +107,16 @@ test("queue show prints counts, attributes, tags and the creation time", async (
   expect(out).toContain("created               2023-11-14T22:13:20.000Z\n");
 });
 
+test("queue set changes several queues, but none unless all of them exist", async () => {
+  const t = setUp();
+  const client = await t.client("a", "b");
+  const stray = await t.run("queue", "set", "a", "--dead-letter-expired", "false", "--delay", "5s");
+  expect(stray).toMatchObject({ out: "", err: expect.stringContaining("QUEUE_NOT_FOUND") });
+  expect((await client.describeQueue("a")).attributes.delayMs).toBe(0);
+  const both = await t.run("queue", "set", "a", "b", "--delay", "5s");
+  expect(both.out).toBe("changed queue a\nchanged queue b\n");
+});
+
 test("queue set changes only the given attributes; purge empties a queue and delete removes it", async () => {
   const t = setUp();
   const client = await t.client("d");

@@ -59,54 +59,70 @@ export function addQueueSet(parent: Command, context: CliContext): void {
     "kqueuey queue set orders --partitions 6",
     "kqueuey queue set orders.fifo --partitions 6 --deduplication-scope messageGroup",
   ]).action(async (names: readonly string[], options: Options) => {
-    for (const name of names) await setQueue(context, name, options);
+    checkOptions(options);
+    await withClient(context, options, async (client) => {
+      // A stray word counts as a queue name, so no queue changes unless all of them exist.
+      if (names.length > 1)
+        for (const name of names) await client.describeQueue(name, { signal: context.signal });
+      for (const name of names) await setQueue(context, client, name, options);
+    });
   });
 }
 
-async function setQueue(context: CliContext, name: string, options: Options): Promise<void> {
+function checkOptions(options: Options): void {
   const changes = changesOf(options);
   const { deduplicationScope: scope } = options;
   if (scope !== undefined && (scope !== "messageGroup" || changes.partitions === undefined)) {
     throw new UsageError(SCOPE_RULE);
   }
-  const isMerged = needsCurrentAttributes(options);
-  const changesFifo = (scope ?? options.contentBasedDeduplication) !== undefined;
   if (
-    !isMerged &&
-    !changesFifo &&
+    !needsCurrentAttributes(options) &&
+    !changesFifo(options) &&
     Object.keys({ ...changes, ...jobChangesOf(options, {}) }).length === 0
   ) {
     throw new UsageError("nothing to change: give an attribute, such as --visibility-timeout 2m");
   }
+}
+
+async function setQueue(
+  context: CliContext,
+  client: ClusterClient,
+  name: string,
+  options: Options,
+): Promise<void> {
   const { signal } = context;
-  const { changed, before, after } = await withClient(context, options, async (client) => {
-    const describe = () => tryRead(context, (call) => client.describeQueue(name, call));
-    const current = await (isMerged ? client.describeQueue(name, { signal }) : describe());
-    const merged = { ...changes, ...jobChangesOf(options, current?.attributes ?? {}) };
-    const all = changesFifo
-      ? { ...merged, ...(await fifoChangesOf(client, name, options, signal)) }
-      : merged;
-    await client
-      .setQueueAttributes(name, all, { signal })
-      .catch(adviseOnScope(name, "--deduplication-scope messageGroup"));
-    // The change is complete, so a failure to read its progress must not be reported as its failure.
-    const next =
-      changes.partitions === undefined
-        ? current && describe()
-        : client.describeQueue(name, { signal }).catch(() => undefined);
-    return { changed: Object.keys(all), before: current, after: await next };
-  });
+  const changes = changesOf(options);
+  const describe = () => tryRead(context, (call) => client.describeQueue(name, call));
+  const before = await (needsCurrentAttributes(options)
+    ? client.describeQueue(name, { signal })
+    : describe());
+  const all = {
+    ...changes,
+    ...jobChangesOf(options, before?.attributes ?? {}),
+    ...(changesFifo(options) && (await fifoChangesOf(client, name, options, signal))),
+  };
+  await client
+    .setQueueAttributes(name, all, { signal })
+    .catch(adviseOnScope(name, "--deduplication-scope messageGroup"));
+  // The change is complete, so a failure to read its progress must not be reported as its failure.
+  const after = await (changes.partitions === undefined
+    ? before && describe()
+    : client.describeQueue(name, { signal }).catch(() => undefined));
   const draining =
     changes.partitions === undefined ? undefined : describeDraining(after?.partitions ?? []);
   const progress =
     draining === undefined ? "" : `${draining}; kqueuey queue show ${name} shows the progress\n`;
   printChange(context, options, {
-    json: { queue: name, changed },
+    json: { queue: name, changed: Object.keys(all) },
     text: `changed queue ${name}\n${progress}`,
     unchanged:
       hasSameFields(before, after, ["attributes", "raftGroup"]) &&
       `queue ${name} already has these attributes\n${progress}`,
   });
+}
+
+function changesFifo({ deduplicationScope, contentBasedDeduplication }: Options): boolean {
+  return (deduplicationScope ?? contentBasedDeduplication) !== undefined;
 }
 
 /** The FIFO settings are replaced as a whole, so the current ones are read first. */
