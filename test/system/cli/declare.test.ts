@@ -12,7 +12,8 @@ const SECRET = "0123456789abcdef0123456789abcdef01234567";
 const FILE = `queues:
   orders:
     visibilityTimeout: 2m
-    deadLetter: { queue: orders-failed, maximumReceives: 3 }
+    deadLetter: { queue: orders-failed }
+    attempts: 3
     limit: { rate: 10/s }
     schedules:
       nightly: { cron: "0 3 * * *", timeZone: Europe/Berlin }

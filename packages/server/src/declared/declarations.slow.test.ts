@@ -35,8 +35,9 @@ describe("a valid file", () => {
   orders:
     visibilityTimeout: 1.5m
     maximumMessageSize: 64KiB
-    deadLetter: { queue: failed, maximumReceives: 5 }
-    retry: { delay: 10s, factor: 1.5 }
+    deadLetter: { queue: failed }
+    attempts: 5
+    retry: { initial: 10s, factor: 1.5 }
     limit: { rate: 600/m, inFlight: 5 }
     groupOverrides: { big: { rate: 5/s, burst: 1 }, internal: off }
     maxMessages: 100
@@ -67,7 +68,7 @@ describe("a valid file", () => {
   });
 
   test("every queue comes after its dead-letter queue, whatever the order in the file", () => {
-    const to = (queue: string): string => `{ deadLetter: { queue: ${queue}, maximumReceives: 1 } }`;
+    const to = (queue: string): string => `{ deadLetter: { queue: ${queue} }, attempts: 1 }`;
     const queues = read(
       `queues:\n  a: ${to("b")}\n  d: ${to("b")}\n  b: ${to("c")}\n  c: ${to("c")}`,
     );
@@ -154,15 +155,19 @@ describe("an invalid file", () => {
     ["limit: { rate: 1/d, burst: 1000 }", "burst is 1000; it must be a whole number from 1 to 365"],
     ["groupOverrides: { '': off }", "queues.a.groupOverrides is invalid"],
     ["retry: { factor: 2 }", "queues.a.retry.initial is missing"],
-    ["retry: { initial: 1s, delay: 2s }", "delay is the earlier name of initial"],
-    ["retry: { delay: 1m, maxDelay: 1s }", "max must not be shorter than the initial delay"],
+    ["retry: { initial: 1s, delay: 2s }", "retry.delay is an unknown key"],
+    ["retry: { initial: 1m, max: 1s }", "max must not be shorter than the initial delay"],
     ["fifo: {}", "queues.a.fifo applies only to a FIFO queue"],
-    ["deadLetter: { queue: x, maximumReceives: 1 }", "names x, which the file does not declare"],
-    ["deadLetter: { queue: f.fifo, maximumReceives: 1 }", "must be a standard queue"],
-    ["deadLetter: { queue: f.fifo, maximumReceives: 2 }", "replace deadLetter with attempts"],
+    ["deadLetter: { queue: x }\n    attempts: 1", "names x, which the file does not declare"],
+    ["deadLetter: { queue: f.fifo }\n    attempts: 1", "must be a standard queue"],
+    ["deadLetter: { queue: f.fifo }\n    attempts: 2", "replace deadLetter with attempts"],
     ["deadLetter: { queue: a }", "queues.a.deadLetter requires attempts"],
     ["deadLetter: { queue: a, attempts: 2 }", "write attempts next to deadLetter"],
-    ["deadLetter: { queue: a, maximumReceives: 2 }\n    attempts: 1", "earlier name of attempts"],
+    [
+      "deadLetter: { queue: a, maximumReceives: 2 }\n    attempts: 2",
+      "deadLetter.maximumReceives is an unknown key",
+    ],
+    ["retry: { initial: 1s, maxDelay: 1m }", "retry.maxDelay is an unknown key"],
     ["retry: { initial: 1s, attempts: 3 }", "write attempts next to retry"],
     ["schedules: [a]", 'queues.a.schedules must have one "name:" for each entry, not a list'],
     ["schedules: { s: { body: x } }", "queues.a.schedules.s must have either cron or every"],
@@ -212,7 +217,7 @@ describe("an invalid file", () => {
       "q.yaml:4: queues.a.fifo.schedules.s must have a group",
     ],
     [
-      "queues:\n  a: { deadLetter: { queue: b, maximumReceives: 1 } }\n  b: { deadLetter: { queue: a, maximumReceives: 1 } }",
+      "queues:\n  a: { deadLetter: { queue: b }, attempts: 1 }\n  b: { deadLetter: { queue: a }, attempts: 1 }",
       "q.yaml:3: queues.b.deadLetter.queue names a, whose own dead letters lead back to b",
     ],
   ])("the file %j is rejected", (content, expected) => {

@@ -55,16 +55,12 @@ function withDeadLetterPolicy(
 ): Pick<DeclaredAttributes, "deadLetter" | "jobs"> {
   if (deadLetter === undefined) return { jobs };
   if (deadLetter === OFF) return { deadLetter: undefined, jobs };
-  const count = typeof attempts === "number" ? attempts : undefined;
-  const { queue, maximumReceives = count } = deadLetter;
-  if (maximumReceives === undefined) {
+  if (typeof attempts !== "number") {
     report(["deadLetter"], "requires attempts: write attempts next to deadLetter");
     return { jobs };
   }
-  if (count !== undefined && count !== maximumReceives)
-    report(["deadLetter", "maximumReceives"], "is the earlier name of attempts: set only one");
   const { attempts: _, ...others } = jobs;
-  return { deadLetter: { queue, maximumReceives }, jobs: others };
+  return { deadLetter: { queue: deadLetter.queue, maximumReceives: attempts }, jobs: others };
 }
 
 function checkKind(name: string, settings: QueueSettings, report: Report): void {

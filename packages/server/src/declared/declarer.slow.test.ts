@@ -12,7 +12,8 @@ import { Declarer, type DeclarerDeps } from "./declarer.ts";
 const FILE = `queues:
   orders:
     delay: 5s
-    deadLetter: { queue: orders-failed, maximumReceives: 3 }
+    deadLetter: { queue: orders-failed }
+    attempts: 3
     limit: { inFlight: 2 }
     schedules:
       nightly: { cron: "0 3 * * *" }
@@ -64,10 +65,10 @@ test("a node creates the queues and schedules, logs each one, and is ready only 
   expect(declarer.unreadyReason()).toBe("creating the declared queues");
   await running;
   expect(declarer.unreadyReason()).toBeUndefined();
-  expect(log).toContainEqual(expect.objectContaining({ queue: "orders-failed", at: "q.yaml:8" }));
+  expect(log).toContainEqual(expect.objectContaining({ queue: "orders-failed", at: "q.yaml:9" }));
   expect(log.slice(2)).toMatchObject([
     { event: "declare.created", queue: "orders" },
-    { event: "declare.created", queue: "orders", schedule: "nightly", at: "q.yaml:7" },
+    { event: "declare.created", queue: "orders", schedule: "nightly", at: "q.yaml:8" },
     { event: "declare.done", created: 4, existing: 0 },
   ]);
   expect((await broker.describeQueue(call, "orders")).attributes).toMatchObject({
@@ -119,7 +120,7 @@ test("a rejection is logged once with its line, and is a condition of a ready no
   await declarer.run();
   expect(reasons).toEqual(["creating the declared queues", undefined, undefined]);
   expect(log.slice(3, 7)).toMatchObject([
-    { level: "error", event: "declare.failed", at: "q.yaml:7", why: "run kqueuey cluster upgrade" },
+    { level: "error", event: "declare.failed", at: "q.yaml:8", why: "run kqueuey cluster upgrade" },
     { event: "declare.incomplete", missing: 1 },
     { event: "declare.created", schedule: "nightly" },
     { event: "declare.incomplete.over" },

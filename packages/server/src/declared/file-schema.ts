@@ -72,9 +72,7 @@ export type ScheduleSettings = Optional<{
 
 /** The compound attributes as the file states them. */
 type CompoundSettings = Optional<{
-  deadLetter:
-    | { readonly queue: string; readonly maximumReceives?: number | undefined }
-    | typeof OFF;
+  deadLetter: { readonly queue: string } | typeof OFF;
   fifo: Optional<NonNullable<QueueAttributes["fifo"]>>;
   fairness: QueueAttributes["fairness"];
   retry: RetrySettings | typeof OFF;
@@ -122,16 +120,11 @@ const retry = settings(
     factor: decimal(JOB_LIMITS.retryFactor).optional(),
     jitterPercent: count(JOB_LIMITS.retryJitterPercent).optional(),
   },
-  new Map([
-    ["delay", "initial"],
-    ["maxDelay", "max"],
-  ]),
   new Map([["attempts", "is not part of a retry policy: write attempts next to retry"]]),
 );
 
 const deadLetter = settings(
-  { queue: text, maximumReceives: count(LIMITS.maximumReceives).optional() },
-  new Map([["maximumReceives", "maximumReceives"]]),
+  { queue: text },
   new Map([["attempts", "belongs to the queue: write attempts next to deadLetter"]]),
 );
 

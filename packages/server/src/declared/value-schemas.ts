@@ -125,37 +125,26 @@ export function withExtensions<T>(schema: z.ZodType<T>): z.ZodType<T> {
 }
 
 /**
- * A mapping with fixed keys. Any other key is a problem, unless `deprecated` maps it to its current name. Errors never
- * offer a deprecated key, so mapping a key to itself hides it. `misplaced` has the error texts for keys that belong
- * elsewhere in the file.
+ * A mapping with fixed keys. Any other key is a problem. `misplaced` has the error texts for keys that belong elsewhere
+ * in the file.
  */
 export function settings<Shape extends z.ZodRawShape>(
   shape: Shape,
-  deprecated: ReadonlyMap<string, string> = new Map(),
   misplaced: ReadonlyMap<string, string> = new Map(),
 ): z.ZodType<z.output<z.ZodObject<Shape>>> {
-  const names = Object.keys(shape).filter((name) => !deprecated.has(name));
+  const names = Object.keys(shape);
   const schema = z.object(shape);
   return z.unknown().transform((value, context) => {
     const entries = entriesOf(value);
     if (entries === undefined) {
       return reject(context, `must have keys (${names.join(", ")}), not ${describe(value)}`);
     }
-    const fields = new Map<string, unknown>();
-    for (const [key, field] of entries) {
-      const name = deprecated.get(key) ?? key;
-      if (!Object.hasOwn(shape, name)) {
-        const message = misplaced.get(key) ?? describeUnknown(key, names);
-        context.addIssue({ code: "custom", path: [key], message });
-      } else if (name !== key && entries.some(([other]) => other === name)) {
-        context.addIssue({
-          code: "custom",
-          path: [key],
-          message: `is the earlier name of ${name}: set only one`,
-        });
-      } else fields.set(name, field);
+    for (const [key] of entries) {
+      if (Object.hasOwn(shape, key)) continue;
+      const message = misplaced.get(key) ?? describeUnknown(key, names);
+      context.addIssue({ code: "custom", path: [key], message });
     }
-    return parseNested(schema, Object.fromEntries(fields), context, []);
+    return parseNested(schema, Object.fromEntries(entries), context, []);
   });
 }
 

@@ -6,7 +6,8 @@ import { type CommandLine, type CommandResult, setUp } from "../../testing/comma
 
 const FILE = `queues:
   orders:
-    deadLetter: { queue: failed, maximumReceives: 3 }
+    deadLetter: { queue: failed }
+    attempts: 3
     limit: { rate: 10/s }
     schedules:
       nightly: { cron: "0 3 * * *", attributes: { kind: sales }, priority: normal }
