@@ -23,11 +23,7 @@ import { addKeyList, addKeyShow } from "./commands/key/list.ts";
 import { addKeyReseal, addKeyRevoke, addKeyRotate } from "./commands/key/rotate.ts";
 import { addKeySet } from "./commands/key/set.ts";
 import { addAck } from "./commands/message/ack.ts";
-import {
-  addMessageCancel,
-  addMessageReschedule,
-  addMessageRetry,
-} from "./commands/message/change.ts";
+import { addMessageCancel, addMessageReschedule } from "./commands/message/change.ts";
 import { addMessageExplain } from "./commands/message/explain.ts";
 import { addExtend } from "./commands/message/extend.ts";
 import { addFind } from "./commands/message/find.ts";
@@ -44,7 +40,6 @@ import { addQueueDelete } from "./commands/queue/delete.ts";
 import { addQueueList } from "./commands/queue/list.ts";
 import { addQueuePause, addQueueResume } from "./commands/queue/pause.ts";
 import { addQueuePurge } from "./commands/queue/purge.ts";
-import { addQueueRedrive } from "./commands/queue/redrive.ts";
 import { addQueueSet } from "./commands/queue/set.ts";
 import { addQueueShow } from "./commands/queue/show.ts";
 import { addScheduleControls } from "./commands/schedule/control.ts";
@@ -126,7 +121,6 @@ function buildProgram(context: CliContext, loaded?: ReadonlyMap<string, AddComma
     addQueuePurge,
     addQueuePause,
     addQueueResume,
-    addQueueRedrive,
   ]) {
     add(queue, context);
   }
@@ -155,7 +149,6 @@ function addMessage(program: Command, context: CliContext): void {
     addMessageExplain,
     addMessageCancel,
     addMessageReschedule,
-    addMessageRetry,
     addMessageResult,
   ]) {
     add(message, context);

@@ -131,7 +131,7 @@ test("a FIFO queue delivers each group in order and drops duplicate sends", asyn
   });
   expect((await run(["send", "orders.fifo", "x"])).code).toBe(2);
   const send = (body: string, group: string, id: string): Promise<CommandResult> =>
-    run(["send", "orders.fifo", body, "--group", group, "--dedup-id", id, "--json"]);
+    run(["send", "orders.fifo", body, "--group", group, "--key", id, "--json"]);
   const first = JSON.parse((await send("a1", "a", "1")).stdout);
   await send("a2", "a", "2");
   await send("b1", "b", "3");
@@ -150,7 +150,7 @@ test("a FIFO queue delivers each group in order and drops duplicate sends", asyn
 test("a fair queue serves quiet groups before a noisy one, according to its thresholds", async () => {
   const cluster = await shared();
   const run = commandRunner(cluster);
-  const settings = ["--noisy-in-flight", "3", "--noisy-percent", "20"];
+  const settings = ["--fairness-in-flight-min", "3", "--fairness-in-flight-percent", "20"];
   await run(["queue", "create", "fair", ...settings, ...LONG_LEASE]);
   const send = (body: string, group: string): Promise<CommandResult> =>
     run(["send", "fair", body, "--group", group]);
@@ -174,9 +174,9 @@ test("a fair queue serves quiet groups before a noisy one, according to its thre
     "queue",
     "set",
     "fair",
-    "--noisy-in-flight",
+    "--fairness-in-flight-min",
     "3",
-    "--noisy-percent",
+    "--fairness-in-flight-percent",
     "100",
   ]);
   expect(off.code).toBe(0);

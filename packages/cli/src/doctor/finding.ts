@@ -23,25 +23,9 @@ export interface Finding {
   readonly next?: string;
 }
 
-/** The older names of the severities, which `--json` still prints as `level` and `worst`. */
-const LEGACY_LEVELS = { ok: "fine", warning: "look", critical: "act" } as const;
-
 export { formatNames } from "@kqueuey/contract";
 
 /** Returns the highest severity among the findings. */
 export function worstOf(findings: readonly Finding[]): Severity {
   return SEVERITIES.find((each) => findings.some(({ severity }) => severity === each)) ?? "ok";
-}
-
-/**
- * Returns the `--json` document: the overall severity and every finding. Each severity is also given under its
- * deprecated name.
- */
-export function findingsToJson(findings: readonly Finding[]): Record<string, unknown> {
-  const severity = worstOf(findings);
-  return {
-    severity,
-    worst: LEGACY_LEVELS[severity],
-    findings: findings.map((finding) => ({ level: LEGACY_LEVELS[finding.severity], ...finding })),
-  };
 }

@@ -238,7 +238,7 @@ function checkFsyncLatency(value: MetricLookup, where: string): Finding | undefi
 }
 
 function checkEventLoop(value: MetricLookup, where: string): Finding | undefined {
-  const ms = (value("kqueuey_longest_turn_seconds") ?? 0) * 1_000;
+  const ms = (value("kqueuey_loop_iteration_max_seconds") ?? 0) * 1_000;
   if (ms <= SLOW_ITERATION_MS) return undefined;
   const what = `its event loop stalled for ${formatShortDuration(ms)} within the last two minutes`;
   const next = "give it more CPU and memory, and move competing workloads off its machine";

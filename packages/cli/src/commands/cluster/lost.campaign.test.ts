@@ -39,21 +39,12 @@ test("cluster lost lists the lost messages that the leader reports", async () =>
   expect(requests).toEqual(["ListLostMessages {}"]);
 });
 
-test.each(["--discard", "--give-up"])(
-  "cluster lost %s sends the discard request to every node, the leader first",
-  async (flag) => {
-    const { out, requests } = await run([LOST], flag, "--json");
-    expect(JSON.parse(out)).toEqual({ count: 1, discarded: 1, givenUp: 1, messages: [LOST] });
-    const request = 'DiscardLostMessages {"messages":[{"entry":"7","offset":30}]';
-    expect(requests[1]).toBe(`${request}}`);
-    expect(requests.slice(2).sort()).toEqual([2, 3].map((id) => `${request},"node":${id}}`));
-  },
-);
-
-test("the help of cluster lost shows --discard and hides --give-up", async () => {
-  const { out } = await run([], "--help");
-  expect(out).toContain("--discard");
-  expect(out).not.toContain("--give-up");
+test("cluster lost --discard sends the discard request to every node, the leader first", async () => {
+  const { out, requests } = await run([LOST], "--discard", "--json");
+  expect(JSON.parse(out)).toEqual({ count: 1, discarded: 1, messages: [LOST] });
+  const request = 'DiscardLostMessages {"messages":[{"entry":"7","offset":30}]';
+  expect(requests[1]).toBe(`${request}}`);
+  expect(requests.slice(2).sort()).toEqual([2, 3].map((id) => `${request},"node":${id}}`));
 });
 
 test("cluster lost --discard sends no discard request when no message is lost", async () => {

@@ -1,7 +1,7 @@
 /** `kqueuey cluster lost`: lists messages whose bodies are lost on all replicas, and discards them on request. */
 import type { LostMessage } from "@kqueuey/client";
 import { listOf } from "@kqueuey/contract";
-import { type Command, Option } from "commander";
+import type { Command } from "commander";
 import { adminFor } from "../../cluster/admin-command.ts";
 import { addClusterOptions, type ClusterOptions, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
@@ -9,8 +9,6 @@ import { renderTable } from "../../render/table.ts";
 
 interface LostOptions extends ClusterOptions {
   readonly discard: boolean | undefined;
-  /** The deprecated name of `discard`. */
-  readonly giveUp: boolean | undefined;
 }
 
 /** Registers `kqueuey cluster lost`. */
@@ -23,8 +21,7 @@ export function addClusterLost(parent: Command, context: CliContext): void {
         "block only their own message group. A node that is down may still have them: start it, and " +
         "they are delivered. --discard deletes them permanently.",
     )
-    .option("--discard", "delete the listed messages permanently")
-    .addOption(new Option("--give-up", "deprecated alias of --discard").hideHelp());
+    .option("--discard", "delete the listed messages permanently");
   addClusterOptions(command, [
     "kqueuey cluster lost",
     "kqueuey cluster lost --discard",
@@ -36,12 +33,10 @@ async function clusterLost(context: CliContext, options: LostOptions): Promise<v
   const admin = adminFor(context, options);
   const { signal } = context;
   const { count, messages, uncheckedGroups } = await admin.listLostMessages({ signal });
-  const shouldDiscard =
-    (options.discard === true || options.giveUp === true) && messages.length > 0;
+  const shouldDiscard = options.discard === true && messages.length > 0;
   if (shouldDiscard) await admin.discardLostMessages(messages, { signal });
   const discarded = shouldDiscard ? messages.length : 0;
-  // `givenUp` is the deprecated name of `discarded`.
-  const json = { count, discarded, givenUp: discarded, messages, uncheckedGroups };
+  const json = { count, discarded, messages, uncheckedGroups };
   const note =
     uncheckedGroups === undefined
       ? ""

@@ -212,25 +212,6 @@ test("no command shows the dead letters of attempts as backlog or as a queue, bu
   });
 });
 
-test("the deprecated commands, flags and states for dead letters still work", async () => {
-  const t = setUp();
-  await t.client("failed", "late");
-  await t.run("queue", "create", "q", "--dead-letter-queue", "failed", "--maximum-receives", "1");
-  await t.run("queue", "set", "q", "--history", "1h");
-  const [id = ""] = await fail(t, "q", "a");
-  const peek = async (state: string) => (await t.run("message", "peek", "q", "--state", state)).out;
-  for (const state of ["dead_letters", "finished"]) expect(await peek(state)).toContain(id);
-  expect(JSON.parse((await t.run("message", "retry", "q", id, "--json")).out)).toEqual({
-    queue: "q",
-    messageId: id,
-    outcome: "retried",
-  });
-  for (const state of ["ready", "waiting"]) expect(await peek(state)).toContain(id);
-  await t.run("queue", "redrive", "q", "--to", "late");
-  await (await t.cluster()).advance("2s");
-  expect(await bodiesOf(t, "late")).toEqual(["a"]);
-});
-
 test("find and dlq list decode bodies, and say what they could not read", async () => {
   const t = setUp();
   await t.run("queue", "create", "q", "--attempts", "1");
@@ -285,7 +266,6 @@ test.each([
   ["dlq", "redrive"],
   ["message", "explain"],
   ["message", "cancel"],
-  ["message", "retry"],
   ["message", "result"],
   ["message", "reschedule", "--delay", "0"],
 ])("%s %s accepts a short id and prints the whole id", async (...command) => {

@@ -1,4 +1,4 @@
-/** `kqueuey message cancel`, `reschedule` and `retry`: change one message. */
+/** `kqueuey message cancel` and `reschedule`: change one message. */
 import type {
   CancelOutcome,
   ClusterClient,
@@ -6,7 +6,6 @@ import type {
   KeyTarget,
   MessageTarget,
   RescheduleOutcome,
-  RetryOutcome,
 } from "@kqueuey/client";
 import { RELAXED_LIMITS } from "@kqueuey/contract";
 import { type Command, Option } from "commander";
@@ -30,7 +29,7 @@ interface Options extends ClusterOptions {
   readonly at?: Date;
 }
 
-type Outcome = CancelOutcome | RescheduleOutcome | RetryOutcome;
+type Outcome = CancelOutcome | RescheduleOutcome;
 
 const ID = "the message id, as printed by send, receive and peek";
 const SLOT = "select the next message of this slot instead of giving an id";
@@ -104,25 +103,6 @@ export function addMessageReschedule(parent: Command, context: CliContext): void
   });
 }
 
-/** Registers the deprecated `kqueuey message retry` as a hidden command. */
-export function addMessageRetry(parent: Command, context: CliContext): void {
-  const command = parent
-    .command("retry", { hidden: true })
-    .description("Deprecated: use `kqueuey dlq redrive QUEUE ID`.")
-    .argument("<queue>", "the dead-letter queue, or the queue that dead-lettered the message")
-    .argument("<id>", "the message id, as printed by `kqueuey dlq list`");
-  addClusterOptions(command, [`kqueuey message retry orders ${EXAMPLE_ID}`]).action(
-    async (queue: string, id: string, options: Options) => {
-      const { signal } = context;
-      await withClient(context, options, async (client) => {
-        const target = await expandId(client, queue, id, signal);
-        const outcome = await client.queue(queue).retry(target, { signal });
-        report(context, options, { queue, target, outcome });
-      });
-    },
-  );
-}
-
 function targetOf(id: string | undefined, { slot, key }: Options): MessageTarget | KeyTarget {
   if (id !== undefined && (slot ?? key) === undefined) return id;
   if (id === undefined && key !== undefined) return { key };
@@ -180,7 +160,6 @@ function whyUnchanged(
   switch (outcome) {
     case "cancelled":
     case "rescheduled":
-    case "retried":
       return undefined;
     case "in_flight":
       return "is in flight; only `message cancel --running` interrupts a worker";
@@ -190,7 +169,5 @@ function whyUnchanged(
       return `is not in ${queue}; it may have been acknowledged, cancelled or replaced`;
     case "dead_letter":
       return `is a dead letter\nnext: kqueuey dlq redrive ${words}`;
-    case "not_dead_letter":
-      return `is not a dead letter\nnext: kqueuey message explain ${words}`;
   }
 }

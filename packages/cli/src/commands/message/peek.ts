@@ -12,7 +12,6 @@ import {
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { formatDeadLetters } from "../../render/dead-letters.ts";
-import { renderFinished } from "../../render/finished-messages.ts";
 import { summarizeJob } from "../../render/jobs.ts";
 import { formatShortDuration } from "../../render/progress.ts";
 import { formatCount, formatMessages, renderTable } from "../../render/table.ts";
@@ -34,13 +33,6 @@ const STATES: Readonly<Record<string, PeekState>> = {
   dead: "dead",
   all: "all",
 };
-/** The deprecated values of `--state`. */
-const STATE_ALIASES: ReadonlyMap<string, PeekState> = new Map([
-  ["ready", "available"],
-  ["waiting", "available"],
-  ["dead_letters", "dead"],
-  ["finished", "finished"],
-]);
 const LIMIT_MAX = 1_000;
 /** The maximum number of messages in one response. */
 const PAGE_MAX = 100;
@@ -84,7 +76,7 @@ export function addMessagePeek(parent: Command, context: CliContext): void {
 }
 
 function parseState(text: string): PeekState {
-  const state = Object.hasOwn(STATES, text) ? STATES[text] : STATE_ALIASES.get(text);
+  const state = Object.hasOwn(STATES, text) ? STATES[text] : undefined;
   if (state !== undefined) return state;
   throw new InvalidArgumentError(`Allowed choices are ${Object.keys(STATES).join(", ")}.`);
 }
@@ -99,11 +91,9 @@ async function peek(context: CliContext, queue: string, options: Options): Promi
       signal: context.signal,
     }),
   );
-  const { messages, nextAfter, queue: peekedQueue, history } = page;
-  const json = { queue: peekedQueue, messages: messages.map(messageToJson), nextAfter, history };
-  const text =
-    history === undefined ? renderPage(page, options) : renderFinished(page, bodyPreview);
-  print(context, options, { json, text });
+  const { messages, nextAfter, queue: peekedQueue } = page;
+  const json = { queue: peekedQueue, messages: messages.map(messageToJson), nextAfter };
+  print(context, options, { json, text: renderPage(page, options) });
 }
 
 /** Peeks page by page until `limit` is reached. A page may be short or empty even when more messages follow. */

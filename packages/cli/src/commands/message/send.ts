@@ -2,7 +2,6 @@
 import type { ClusterClient, NewMessage } from "@kqueuey/client";
 import { JOB_LIMITS } from "@kqueuey/contract";
 import type { Command } from "commander";
-import { addDeprecatedFlags } from "../../args/deprecated-flags.ts";
 import { UsageError } from "../../args/usage-error.ts";
 import { collectPair, durationParser, parseDuration } from "../../args/values.ts";
 import {
@@ -54,7 +53,6 @@ export function addSend(parent: Command, context: CliContext): void {
       "wait this long for the result and print it, as `message result` does",
       parseResultWait,
     );
-  addDeprecatedFlags(command, { "--key": "--dedup-id" });
   addClusterOptions(command, [
     'kqueuey send orders "hello"',
     'kqueuey send orders.fifo "hello" --group customer-7 --key order-12',

@@ -14,7 +14,6 @@ import {
   withScopeAdvice,
 } from "@kqueuey/contract";
 import { type Command, Option } from "commander";
-import { addDeprecatedFlags } from "../../args/deprecated-flags.ts";
 import { UsageError } from "../../args/usage-error.ts";
 import { countParser, OFF, type OrOff } from "../../args/values.ts";
 import { jobAttributePairs } from "../../render/jobs.ts";
@@ -25,7 +24,6 @@ import { scalarIn, scalarOption } from "./scalar-options.ts";
 export interface AttributeOptions {
   readonly deadLetterQueue?: string;
   readonly attempts?: OrOff<number>;
-  readonly maximumReceives?: number;
   readonly fairnessInFlightMin?: number;
   readonly fairnessInFlightPercent?: number;
 }
@@ -47,15 +45,10 @@ export function adviseOnScope(queue: string, options: string): (error: unknown) 
 /** Adds the attribute options to a command. */
 export function addAttributeOptions(command: Command): Command {
   for (const row of BASIC_SCALARS) command.addOption(scalarOption(row));
-  command
+  return command
     .option(
       "--dead-letter-queue <queue>",
       "store the dead letters in this queue, for example to share it; requires --attempts",
-    )
-    .addOption(
-      new Option("--maximum-receives <count>", "deprecated alias of --attempts")
-        .argParser(countParser(1, 1_000))
-        .hideHelp(),
     )
     .option(
       "--fairness-in-flight-min <n>",
@@ -68,19 +61,12 @@ export function addAttributeOptions(command: Command): Command {
       countParser(1, 100),
     )
     .addOption(scalarOption(PARTITIONS_ATTRIBUTE));
-  return addDeprecatedFlags(command, {
-    "--fairness-in-flight-min": "--noisy-in-flight",
-    "--fairness-in-flight-percent": "--noisy-percent",
-  });
 }
 
 /** Returns the dead-letter policy of the options, if any. Throws if it is incomplete. */
 function deadLetterOf(options: AttributeOptions): DeadLetterPolicy | undefined {
-  const { deadLetterQueue: queue, maximumReceives = options.attempts } = options;
-  if (queue === undefined && options.maximumReceives === undefined) return undefined;
-  if (queue === undefined) {
-    throw new UsageError("use --attempts to limit the attempts of a message");
-  }
+  const { deadLetterQueue: queue, attempts: maximumReceives } = options;
+  if (queue === undefined) return undefined;
   if (maximumReceives === undefined || maximumReceives === OFF) {
     throw new UsageError("--dead-letter-queue requires a number of --attempts");
   }

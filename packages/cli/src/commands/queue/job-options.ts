@@ -11,7 +11,6 @@ import {
   parseRateText,
 } from "@kqueuey/contract";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { addDeprecatedFlags } from "../../args/deprecated-flags.ts";
 import { UsageError } from "../../args/usage-error.ts";
 import {
   countParser,
@@ -47,13 +46,6 @@ interface LimitOptions {
   readonly burst: number | undefined;
   readonly inFlight: OrOff<number> | undefined;
 }
-
-const DEPRECATED_FLAGS = {
-  "--in-flight": "--max-in-flight",
-  "--group-in-flight": "--group-max-in-flight",
-  "--retry-initial": "--retry-delay",
-  "--retry-max": "--retry-max-delay",
-};
 
 const parseRate = orOff((text) => optionValueOf(parseRateText(text)));
 const parseBurst = countParser(JOB_LIMITS.rateBurst.min, JOB_LIMITS.rateBurst.max);
@@ -104,7 +96,7 @@ export function addJobAttributeOptions(command: Command, isExisting: boolean): C
     if (row.type === "flag")
       command.addOption(undoing(row.flag.replace("--", "--no-"), row.helpOff));
   }
-  return addDeprecatedFlags(command, DEPRECATED_FLAGS).optionsGroup("Options:");
+  return command.optionsGroup("Options:");
 }
 
 /** Returns whether the changes that the options ask for depend on the queue's current attributes. */

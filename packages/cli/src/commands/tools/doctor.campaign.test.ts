@@ -31,16 +31,15 @@ test("doctor exits according to its most severe finding and suggests a fix for e
   expect(down.out).toMatch(/\n2 problems found\n$/);
 });
 
-test("doctor --json prints severity, and also the deprecated fields level and worst", async () => {
+test("doctor --json prints the overall severity and that of each finding", async () => {
   const t = setUp();
   t.spy.stubStatus([{}, { healthy: false }], { pausedQueues: ["orders"] });
   expect(JSON.parse((await t.run("doctor", "--json")).out)).toMatchObject({
     severity: "critical",
-    worst: "act",
     findings: [
-      { severity: "ok", level: "fine", where: "cluster" },
-      { severity: "critical", level: "act" },
-      { severity: "ok", level: "fine", next: "kqueuey queue resume orders" },
+      { severity: "ok", where: "cluster" },
+      { severity: "critical" },
+      { severity: "ok", next: "kqueuey queue resume orders" },
     ],
   });
 });

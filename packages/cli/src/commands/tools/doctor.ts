@@ -12,7 +12,7 @@ import { NodeHttp } from "../../cluster/node-http.ts";
 import { learnMembers } from "../../contexts/learn-members.ts";
 import { checkFailingCalls, checkMissingQueues } from "../../doctor/condition-checks.ts";
 import { checkQueueEncryption } from "../../doctor/encryption-checks.ts";
-import { type Finding, findingsToJson, SEVERITIES, worstOf } from "../../doctor/finding.ts";
+import { type Finding, SEVERITIES, worstOf } from "../../doctor/finding.ts";
 import { checkGroups } from "../../doctor/group-checks.ts";
 import { checkKeyFiles } from "../../doctor/key-file-check.ts";
 import { mergeNodeFindings } from "../../doctor/merge-findings.ts";
@@ -119,7 +119,7 @@ async function runChecks(context: CliContext, options: Options): Promise<void> {
   // Scripts select findings by their node, so only the text merges them.
   const merged = [...general, ...mergeNodeFindings(ofNodes)];
   const text = renderFindings(options.all ? merged : foldPassed(merged), queueNotes);
-  print(context, options, { json: findingsToJson(findings), text });
+  print(context, options, { json: { severity: worst, findings }, text });
   if (worst === "critical") throw new CommandExit(EXIT_CODE.unavailable);
   if (worst === "warning") throw new CommandExit(EXIT_CODE.refused);
 }
