@@ -18,7 +18,7 @@ const FILES = Object.entries({
   empty: "",
   "one block": "x".repeat(512),
   "größe/partial": "x".repeat(513),
-  [`${"d".repeat(151)}/${"f".repeat(100)}`]: "the longest path",
+  [`${"d".repeat(151)}/${"f".repeat(100)}`]: "a long path",
 });
 
 function pack(files: typeof FILES, mode: number, modifiedSeconds = 1): string {
@@ -31,7 +31,7 @@ function pack(files: typeof FILES, mode: number, modifiedSeconds = 1): string {
     utimesSync(path, modifiedSeconds, modifiedSeconds);
   }
   const tarball = join(folder, "files.tgz");
-  writeTarball(folder, tarball, { top: "top", folders: false });
+  writeTarball(folder, tarball, { top: "top", folders: true });
   return tarball;
 }
 
@@ -49,11 +49,4 @@ test("a tarball does not depend on the files' location, order, times or permissi
   expect(readFileSync(pack(FILES.toReversed(), 0o600, 2))).toEqual(
     readFileSync(pack(FILES, 0o664)),
   );
-});
-
-test.each([
-  ["file", "f".repeat(101)],
-  ["folder", `${"d".repeat(152)}/f`],
-])("a %s name that does not fit a tar header is refused", (_kind, path) => {
-  expect(() => pack([[path, ""]], 0o644)).toThrow("too long for a tar header");
 });

@@ -90,6 +90,8 @@ function similarCommands(word: string, parent: Command): readonly string[] {
 }
 
 function isMisspelling(word: string, name: string, effect: Effect): boolean {
+  // The word may be any argument, and `editDistance` needs short inputs.
+  if (word.length > 2 * name.length) return false;
   const distance = editDistance(word.toLowerCase(), name);
   switch (effect) {
     case EFFECT.reads:
