@@ -1,5 +1,4 @@
 /** JSON request and response bodies for plain handlers. */
-import { decodeBody } from "./body-text.ts";
 import type { PlainRequest, PlainResponse } from "./exchange.ts";
 import { hasTooManyValues } from "./json-size.ts";
 
@@ -21,8 +20,7 @@ export function isJson(request: PlainRequest): boolean {
 export function parseJson(body: Uint8Array): unknown {
   if (hasTooManyValues(body)) return undefined;
   try {
-    const decoder = new TextDecoder("utf-8", { fatal: true });
-    return JSON.parse(decodeBody(body, (bytes) => decoder.decode(bytes)));
+    return JSON.parse(new TextDecoder("utf-8", { fatal: true }).decode(body));
   } catch {
     return undefined;
   }

@@ -1,6 +1,5 @@
 /** A strict, bounded decoder for query strings and form bodies. Unlike `URLSearchParams`, it rejects invalid UTF-8. */
 import { decodeUtf8 } from "@kqueuey/base";
-import { decodeBody } from "./body-text.ts";
 
 /** The largest valid request, an SQS batch of 1,000 messages with ten attributes each, has about 35,000 parameters. */
 const PARAMETERS_MAX = 65_536;
@@ -14,7 +13,7 @@ export function decodeQuery(query: string, malformed: CreateError): [string, str
 
 /** Decodes a form body in the same way. */
 export function decodeForm(body: Uint8Array, malformed: CreateError): [string, string][] {
-  const text = decodeBody(withSpaces(body), decodeUtf8);
+  const text = decodeUtf8(withSpaces(body));
   if (text === undefined) throw malformed("The body is not valid UTF-8.");
   return decodePairs(text, malformed);
 }

@@ -23,7 +23,6 @@ import { CALL_ID_HEADER, callIdOf } from "../../broker/call-id.ts";
 import { createUuidSource } from "../../broker/uuids.ts";
 import type { Host } from "../../host/host-port.ts";
 import { BodyBudget, Upload } from "../../http/body-budget.ts";
-import { decodeBody } from "../../http/body-text.ts";
 import { CHALLENGE } from "../../http/guard.ts";
 import { HTTP_LIMITS } from "../../http/limits.ts";
 import type { NodeHandler, NodeRequest, NodeResponse } from "../../http/node-types.ts";
@@ -131,13 +130,10 @@ export function createMethodTable(
   return (path) => handlers.get(path) ?? unknownMethod(path);
 }
 
-const utf8 = new TextDecoder();
-
 const JSON_OPTIONS = {
   // Otherwise a misspelt field would be silently ignored, and the call would do something unintended.
   ignoreUnknownFields: false,
   alwaysEmitImplicit: true,
-  textDecoder: { decode: (body: Uint8Array) => decodeBody(body, (bytes) => utf8.decode(bytes)) },
 };
 
 interface Exchange {

@@ -3,7 +3,6 @@
  * JSON object, and an error is identified by the type name in `__type`.
  */
 import { decodeUtf8 } from "@kqueuey/base";
-import { decodeBody } from "../../../http/body-text.ts";
 import type { PlainRequest, PlainResponse, RequestHead } from "../../../http/exchange.ts";
 import { isJsonRecord } from "../../../http/json.ts";
 import { hasTooManyValues } from "../../../http/json-size.ts";
@@ -52,7 +51,7 @@ function readMembers(body: Uint8Array): Members {
   if (hasTooManyValues(body)) {
     throw new AwsError("MalformedInput", "The body has too many values.");
   }
-  const text = decodeBody(body, decodeUtf8);
+  const text = decodeUtf8(body);
   if (text === undefined) throw new AwsError("MalformedInput", "The body is not valid UTF-8.");
   let value: unknown;
   try {
