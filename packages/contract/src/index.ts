@@ -205,8 +205,7 @@ export {
   SPREAD_LEASE_MS_MIN,
   STREAM_PATH,
 } from "./stream.ts";
-export { describeJsonError, describeUnusualSpace } from "./syntax-errors.ts";
-export { decodeText } from "./text-file.ts";
+export { decodeText, encodingOf, hasUnsupportedEncoding } from "./text-file.ts";
 export { isTextId, TEXT_ID_FORM } from "./text-ids.ts";
 export {
   diagnoseSubscription,

@@ -9,7 +9,6 @@ import { dirname, join } from "node:path";
 import {
   type AccessKey,
   contextsFileSegments,
-  describeJsonError,
   errorMessage,
   isAccessKeyId,
   isAccessKeySecret,
@@ -132,8 +131,9 @@ function readRaw(path: string): Readonly<Record<string, unknown>> | undefined {
   let value: unknown;
   try {
     value = JSON.parse(text);
-  } catch (error) {
-    throw invalidFile(path, `invalid JSON: ${describeJsonError(text, error)}`);
+  } catch {
+    // The parser's message quotes the text around the mistake, which may be a secret.
+    throw invalidFile(path, "it contains invalid JSON");
   }
   if (!isRecord(value)) throw invalidFile(path, "it must be an object");
   const { version } = value;

@@ -195,6 +195,13 @@ describe("contexts", () => {
     expect(readFileSync(path, "utf8")).toBe(text);
   });
 
+  it("the error for invalid JSON does not quote the contexts file", async () => {
+    const t = setUp({ env: { KQUEUEY_CONTEXTS: write('{"secret":hunter2}') } });
+    const { err } = await t.run("queue", "list");
+    expect(err).toContain("invalid JSON");
+    expect(err).not.toContain("hunter2");
+  });
+
   it("fields that a newer version wrote to the contexts file are preserved", async () => {
     const path = write(
       '{"version":1,"theme":"dark","contexts":{"a":{"endpoints":["h:1"],"key":"k"}}}',

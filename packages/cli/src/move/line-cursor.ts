@@ -1,4 +1,4 @@
-/** Reads the lines of a file from any position. As in `linesOf`, a line ends with LF, or with CR if there is no LF. */
+/** Reads the lines of a file from any position. As in `linesOf`, a line ends with LF or CR LF. */
 import { createHash, type Hash } from "node:crypto";
 import { UsageError } from "../args/usage-error.ts";
 import { LINE_BYTES_MAX, LINE_FEED } from "./file-format.ts";
@@ -75,7 +75,7 @@ export class LineCursor {
     this.#hash.update(line);
     this.#last = line;
     this.offset += line.length;
-    if (line.at(-1) === LINE_FEED || line.at(-1) === CARRIAGE_RETURN) this.lines += 1;
+    if (line.at(-1) === LINE_FEED) this.lines += 1;
   }
 
   /** Returns up to `limit` lines with their endings. If the file `isGrowing`, a line without one is still incomplete. */
@@ -85,9 +85,12 @@ export class LineCursor {
       // A followed file may have been empty when it was opened, so its encoding is checked here.
       if (this.offset === 0) await refuseUtf16(this.#file);
       const isAtEnd = bytes.length < length;
-      const ending = bytes.includes(LINE_FEED) ? LINE_FEED : CARRIAGE_RETURN;
-      const end = isAtEnd && !isGrowing ? bytes.length : bytes.lastIndexOf(ending) + 1;
-      if (end > 0 || isAtEnd) return splitLines(bytes.subarray(0, end), ending, limit);
+      if (!bytes.includes(LINE_FEED) && bytes.subarray(0, -1).includes(CARRIAGE_RETURN))
+        throw new UsageError(
+          `the lines of ${this.#file.path} end with CR alone: save it with LF line endings`,
+        );
+      const end = isAtEnd && !isGrowing ? bytes.length : bytes.lastIndexOf(LINE_FEED) + 1;
+      if (end > 0 || isAtEnd) return splitLines(bytes.subarray(0, end), limit);
     }
     throw new UsageError(
       `line ${this.lines + 1} of ${this.#file.path} is too long for a message. If the file is a JSON array, convert it with jq -c '.[]'`,
@@ -95,10 +98,10 @@ export class LineCursor {
   }
 }
 
-function splitLines(bytes: Buffer, ending: number, limit: number): Buffer[] {
+function splitLines(bytes: Buffer, limit: number): Buffer[] {
   const lines: Buffer[] = [];
   for (let start = 0; start < bytes.length && lines.length < limit; ) {
-    const at = bytes.indexOf(ending, start);
+    const at = bytes.indexOf(LINE_FEED, start);
     const end = at < 0 ? bytes.length : at + 1;
     lines.push(bytes.subarray(start, end));
     start = end;

@@ -1,5 +1,6 @@
 /** What the source and the target share if they are files. */
 import { type FileHandle, open, stat } from "node:fs/promises";
+import { encodingOf, hasUnsupportedEncoding } from "@kqueuey/contract";
 import { UsageError } from "../args/usage-error.ts";
 
 /** An open file. */
@@ -17,13 +18,6 @@ export interface Tail {
 
 /** The tail at the start of a file, which every file has. */
 export const EMPTY_TAIL: Tail = { end: 0, bytes: Buffer.alloc(0) };
-
-/** The first four bytes of UTF-16 text in hexadecimal: a byte-order mark, or two ASCII characters. */
-const UTF_16_STARTS = [
-  { encoding: "UTF-16", pattern: /^(?:fffe(?!0000)|feff)/ },
-  { encoding: "UTF-16LE", pattern: /^(?:(?!00)..00){2}/ },
-  { encoding: "UTF-16BE", pattern: /^(?:00(?!00)..){2}/ },
-] as const;
 
 /** Opens a regular file for the caller to close. Only its owner can read a new file. */
 export async function openMessageFile(path: string, flags: "r" | "a+"): Promise<MessageFile> {
@@ -53,13 +47,12 @@ export async function hasTail(file: MessageFile, { end, bytes }: Tail): Promise<
   return bytes.equals(await readAt(file, end - bytes.length, bytes.length));
 }
 
-/** Throws if the file is UTF-16. A move splits and appends lines as bytes, which works only for UTF-8. */
+/** Throws if the file is UTF-16 or UTF-32. A move splits and appends lines as bytes, which works only for UTF-8. */
 export async function refuseUtf16(file: MessageFile): Promise<void> {
-  const start = (await readAt(file, 0, 4)).toString("hex");
-  const encoding = UTF_16_STARTS.find(({ pattern }) => pattern.test(start))?.encoding;
-  if (encoding !== undefined)
+  const start = await readAt(file, 0, 4);
+  if (encodingOf(start) !== "utf-8" || hasUnsupportedEncoding(start))
     throw new UsageError(
-      `${file.path} is ${encoding}, but a move needs UTF-8: convert it first, for instance with iconv -f ${encoding} -t UTF-8`,
+      `${file.path} is UTF-16 or UTF-32, but a move needs UTF-8: save it as UTF-8`,
     );
 }
 

@@ -21,7 +21,6 @@ describe("linesOf", () => {
   test.each([
     ["LF endings", "a\nbcdefg\n\nh\n", ["a", "bcdefg", "", "h"]],
     ["CR LF endings and no final ending", "a\r\nbcdefg\r\nh", ["a", "bcdefg", "h"]],
-    ["CR endings", "abc\rdefgh\ri\r", ["abc", "defgh", "i"]],
     ["a lone CR inside a line", "10%\r20%\r\nend\n", ["10%\r20%", "end"]],
     ["Unicode line separators inside a line", "a\u2028b\u0085c\n", [utf8("a\u2028b\u0085c")]],
     ["a byte-order mark", "\ufeffabc\nd\n", ["abc", "d"]],
@@ -30,6 +29,10 @@ describe("linesOf", () => {
     ["no line ending", "a", ["a"]],
   ])("input with %s is split correctly at any chunk size", async (_, input, lines) => {
     for (const size of [1, 2, 3, 7, 1_000]) expect(await read(input, size)).toEqual(lines);
+  });
+
+  test("input whose lines end with CR alone is rejected", async () => {
+    await expect(read("abc\rdefgh\r")).rejects.toThrow("end with CR alone");
   });
 
   test("lines in a legacy code page keep their bytes", async () => {
@@ -43,8 +46,8 @@ describe("linesOf", () => {
     expect(await read(text)).toEqual(expected);
     expect(await read(Buffer.from(text).swap16())).toEqual(expected);
     const unmarked = Buffer.from("abc\n", "utf16le");
-    await expect(read(unmarked)).rejects.toThrow("the input is UTF-16LE; convert it first");
-    await expect(read(Buffer.from(unmarked).swap16())).rejects.toThrow("UTF-16BE");
+    await expect(read(unmarked)).rejects.toThrow("UTF-16 without a byte-order mark");
+    await expect(read(Buffer.from(unmarked).swap16())).rejects.toThrow("UTF-16 without");
     await expect(read(new Uint8Array([0xff, 0xfe, 0, 0, 97, 0, 0, 0]))).rejects.toThrow("UTF-32");
   });
 

@@ -2,20 +2,17 @@
  * Splits a byte stream into lines. The bytes are not decoded, so a line in a legacy code page is preserved. Input with
  * a byte-order mark is the exception: a UTF-8 mark is removed, and UTF-16 is converted to UTF-8.
  */
-import { KQueueyError } from "@kqueuey/contract";
+import { encodingOf, hasUnsupportedEncoding, KQueueyError } from "@kqueuey/contract";
 
 const LF = 0x0a;
 const CR = 0x0d;
 /** The maximum line length. It exceeds any valid message and keeps memory from growing with the file. */
 export const LINE_BYTES_MAX = 67_108_864;
-/**
- * After this many bytes with carriage returns but no line feed, the file is assumed to use classic Mac OS line endings.
- */
-const UNDECIDED_BYTES_MAX = 1_048_576;
+const UTF_8_MARK = Buffer.from("\ufeff");
 
 /**
- * Yields the lines of a file or other byte stream, without their line endings. Lines end with LF or CR LF, or with CR
- * in a file that has no LF. Throws `INVALID_MESSAGE` for an unsupported encoding or a line longer than 64 MiB.
+ * Yields the lines of a file or other byte stream, without their line endings. Lines end with LF or CR LF. Throws
+ * `INVALID_MESSAGE` for an unsupported encoding, for lines that end with CR alone, or for a line longer than 64 MiB.
  *
  * ```ts
  * import { createReadStream } from "node:fs";
@@ -27,85 +24,35 @@ const UNDECIDED_BYTES_MAX = 1_048_576;
  * ```
  */
 export async function* linesOf(input: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
-  const partial = new PartialLine();
-  let end: LineEnd | undefined;
+  let pieces: Buffer[] = [];
+  let pendingBytes = 0;
+  let lineNumber = 1;
   for await (const chunk of decoded(input)) {
-    if (end !== undefined) yield* splitLines(chunk, end, partial);
-    else if (chunk.includes(LF)) {
-      end = LF;
-      yield* splitLines(chunk, end, partial);
-    } else {
-      // If the first carriage return ends this chunk, its line feed may start the next one.
-      const mayBeCrLf = !partial.hasCr && chunk.indexOf(CR) === chunk.length - 1;
-      partial.add(chunk);
-      if (partial.bytes <= UNDECIDED_BYTES_MAX || !partial.hasCr || mayBeCrLf) continue;
-      end = CR;
-      yield* splitLines(partial.take(), end, partial);
+    let from = 0;
+    for (let at = chunk.indexOf(LF); at !== -1; at = chunk.indexOf(LF, from)) {
+      const piece = chunk.subarray(from, at);
+      checkLength(lineNumber, pendingBytes + piece.length);
+      yield withoutCr(pendingBytes === 0 ? piece : Buffer.concat([...pieces, piece]));
+      pieces = [];
+      pendingBytes = 0;
+      lineNumber += 1;
+      from = at + 1;
     }
+    pieces.push(chunk.subarray(from));
+    pendingBytes += chunk.length - from;
+    checkLength(lineNumber, pendingBytes);
   }
-  if (end === undefined && partial.hasCr) yield* splitLines(partial.take(), CR, partial);
-  const last = partial.take();
-  if (last.length > 0) yield end === LF ? withoutCr(last) : last;
-}
-
-type LineEnd = typeof LF | typeof CR;
-
-const EMPTY = Buffer.alloc(0);
-
-/** Accumulates the bytes since the last line ending. */
-class PartialLine {
-  #pieces: Buffer[] = [];
-  #number = 1;
-  bytes = 0;
-  hasCr = false;
-
-  add(piece: Buffer): void {
-    if (piece.length === 0) return;
-    this.#pieces.push(piece);
-    this.bytes += piece.length;
-    this.hasCr ||= piece.includes(CR);
-    if (this.bytes <= LINE_BYTES_MAX) return;
-    const text = `line ${this.#number} has more than ${LINE_BYTES_MAX} bytes; check the input's line endings`;
-    throw new KQueueyError("INVALID_MESSAGE", text);
-  }
-
-  take(): Buffer {
-    const bytes = Buffer.concat(this.#pieces);
-    this.#pieces = [];
-    this.bytes = 0;
-    this.hasCr = false;
-    return bytes;
-  }
-
-  /** Completes the line with `piece` and returns it. */
-  end(piece: Buffer): Buffer {
-    this.#number += 1;
-    if (this.bytes === 0) return piece;
-    this.add(piece);
-    return this.take();
-  }
-}
-
-function* splitLines(bytes: Buffer, end: LineEnd, partial: PartialLine): Generator<Uint8Array> {
-  let from = 0;
-  for (let at = bytes.indexOf(end); at !== -1; at = bytes.indexOf(end, from)) {
-    const line = partial.end(bytes.subarray(from, at));
-    from = at + 1;
-    yield end === LF ? withoutCr(line) : line;
-  }
-  partial.add(bytes.subarray(from));
-}
-
-function withoutCr(line: Buffer): Buffer {
-  return line.at(-1) === CR ? line.subarray(0, -1) : line;
+  const last = withoutCr(Buffer.concat(pieces));
+  if (lineNumber === 1 && last.includes(CR))
+    throw invalidInput("the lines of the input end with CR alone; save it with LF line endings");
+  if (pendingBytes > 0) yield last;
 }
 
 /** Yields the input without its byte-order mark, converted to UTF-8 if the mark indicates UTF-16. */
 async function* decoded(input: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
-  let start = EMPTY;
+  let start = Buffer.alloc(0);
   let decode: ((chunk: Uint8Array) => Buffer) | undefined;
-  for await (const piece of input) {
-    const chunk = Buffer.from(piece.buffer, piece.byteOffset, piece.byteLength);
+  for await (const chunk of input) {
     if (decode !== undefined) {
       yield decode(chunk);
       continue;
@@ -113,47 +60,39 @@ async function* decoded(input: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer
     start = Buffer.concat([start, chunk]);
     // Wait for four bytes, the length of the longest mark, unless a shorter line is already complete.
     if (start.length < 4 && !start.includes(LF)) continue;
-    const { skip, decoder } = encodingOf(start);
-    decode = decoder;
-    yield decode(start.subarray(skip));
+    decode = decoderFor(start);
+    yield withoutMark(decode(start));
   }
-  if (decode !== undefined || start.length === 0) return;
-  const { skip, decoder } = encodingOf(start);
-  yield decoder(start.subarray(skip));
+  if (decode === undefined) yield withoutMark(decoderFor(start)(start));
 }
 
-interface Encoding {
-  /** The length of the byte-order mark. */
-  readonly skip: number;
-  readonly decoder: (chunk: Uint8Array) => Buffer;
-}
-
-function encodingOf(start: Buffer): Encoding {
-  const marked = (...mark: number[]): boolean => mark.every((byte, at) => start[at] === byte);
-  if (marked(0xef, 0xbb, 0xbf)) return { skip: 3, decoder: asIs };
-  if (marked(0xff, 0xfe, 0, 0) || marked(0, 0, 0xfe, 0xff)) throw unsupportedEncoding("UTF-32");
-  if (marked(0xff, 0xfe)) return { skip: 2, decoder: fromUtf16("utf-16le") };
-  if (marked(0xfe, 0xff)) return { skip: 2, decoder: fromUtf16("utf-16be") };
-  const [first, second, third, fourth] = start;
-  if (first !== 0 && second === 0 && third !== 0 && fourth === 0)
-    throw unsupportedEncoding("UTF-16LE");
-  if (first === 0 && second !== 0 && third === 0 && fourth !== 0)
-    throw unsupportedEncoding("UTF-16BE");
-  return { skip: 0, decoder: asIs };
-}
-
-function asIs(chunk: Uint8Array): Buffer {
-  return Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength);
-}
-
-function fromUtf16(encoding: "utf-16le" | "utf-16be"): Encoding["decoder"] {
-  const decoder = new TextDecoder(encoding, { ignoreBOM: true });
+function decoderFor(start: Buffer): (chunk: Uint8Array) => Buffer {
+  if (hasUnsupportedEncoding(start))
+    throw invalidInput(
+      "the input is UTF-32, or UTF-16 without a byte-order mark; save it as UTF-8",
+    );
+  const encoding = encodingOf(start);
+  if (encoding === "utf-8")
+    return (chunk) => Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength);
+  const decoder = new TextDecoder(encoding);
   return (chunk) => Buffer.from(decoder.decode(chunk, { stream: true }));
 }
 
-function unsupportedEncoding(encoding: string): KQueueyError {
-  return new KQueueyError(
-    "INVALID_MESSAGE",
-    `the input is ${encoding}; convert it first, for instance with iconv -f ${encoding} -t UTF-8`,
-  );
+function withoutMark(start: Buffer): Buffer {
+  return UTF_8_MARK.equals(start.subarray(0, 3)) ? start.subarray(3) : start;
+}
+
+function withoutCr(line: Buffer): Buffer {
+  return line.at(-1) === CR ? line.subarray(0, -1) : line;
+}
+
+function checkLength(lineNumber: number, bytes: number): void {
+  if (bytes > LINE_BYTES_MAX)
+    throw invalidInput(
+      `line ${lineNumber} has more than ${LINE_BYTES_MAX} bytes; check the input's line endings`,
+    );
+}
+
+function invalidInput(text: string): KQueueyError {
+  return new KQueueyError("INVALID_MESSAGE", text);
 }

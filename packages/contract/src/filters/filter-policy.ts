@@ -1,5 +1,5 @@
 /** Parses a filter policy, in the language of SNS, into a tree of clauses, and checks its limits. */
-import { describeJsonError } from "../syntax-errors.ts";
+import { errorMessage } from "../unknown-values.ts";
 import { isList, isObject } from "./field.ts";
 import { type Condition, compileCondition, isOperator } from "./filter-conditions.ts";
 import { FilterError, quoted } from "./filter-error.ts";
@@ -59,7 +59,7 @@ function parseSource(json: string): unknown {
   try {
     return JSON.parse(json);
   } catch (error) {
-    throw new FilterError(`the filter is not valid JSON: ${describeJsonError(json, error)}`);
+    throw new FilterError(`the filter is not valid JSON: ${errorMessage(error)}`);
   }
 }
 

@@ -9,7 +9,6 @@ import { hash } from "node:crypto";
 import { readFileSync } from "node:fs";
 import {
   decodeText,
-  describeUnusualSpace,
   errorMessage,
   isAccessKeyId,
   isAccessKeySecret,
@@ -53,7 +52,7 @@ export function parseAccessKeys(text: string): Parsed<AccessKeys> {
   if (!isRecord(value)) {
     return {
       ok: false,
-      problem: `must contain one access key per line, such as "AKIDEXAMPLE: secret"${whitespaceHint(text)}`,
+      problem: 'must contain one access key per line, such as "AKIDEXAMPLE: secret"',
     };
   }
   const entries = Object.entries(value);
@@ -65,11 +64,11 @@ export function parseAccessKeys(text: string): Parsed<AccessKeys> {
     if (!isAccessKeyId(id)) {
       return {
         ok: false,
-        problem: `has the id ${quoteName(id)}; it must be 3 to 128 letters, digits and underscores${whitespaceHint(text)}`,
+        problem: `has the id ${quoteName(id)}; it must be 3 to 128 letters, digits and underscores`,
       };
     }
     const key = parseKey(id, entry);
-    if (!key.ok) return { ok: false, problem: key.problem + whitespaceHint(text) };
+    if (!key.ok) return key;
     keys.set(id, key.value);
   }
   return { ok: true, value: keys };
@@ -85,19 +84,13 @@ function parseYaml(text: string): Parsed<unknown> {
       YAML_PROBLEMS[error.code] ??
       `has a syntax error; expected "NAME: SECRET", and ${QUOTING_ADVICE}`;
     const line = error.linePos?.[0].line ?? 1;
-    return { ok: false, problem: `is not valid YAML: line ${line} ${what}${whitespaceHint(text)}` };
+    return { ok: false, problem: `is not valid YAML: line ${line} ${what}` };
   }
   try {
     return { ok: true, value: document.toJS() };
   } catch {
     return { ok: false, problem: `is not valid YAML: a value starts with *; ${QUOTING_ADVICE}` };
   }
-}
-
-/** Points out the first character outside a comment that is invisible but is not a space for YAML. */
-function whitespaceHint(text: string): string {
-  const found = describeUnusualSpace(text);
-  return found === undefined ? "" : `; ${found}`;
 }
 
 /** Quotes an invalid name only if it is short and plain. A missing space can make a secret part of a name. */

@@ -3,7 +3,7 @@
  * a variable overrides the file, and the file overrides the default. All problems are reported together, each with its
  * key and the expected value, because starting with a misread configuration is worse than not starting.
  */
-import { describeUnusualSpace, KQueueyError } from "@kqueuey/contract";
+import { KQueueyError } from "@kqueuey/contract";
 import { parse as parseYaml } from "yaml";
 import { descriptorsMax } from "../host/descriptors.ts";
 import { memoryLimits } from "../host/memory.ts";
@@ -70,9 +70,7 @@ function isForeignVariable(name: string, value: string): boolean {
 export function loadConfig(sources: ConfigSources): LoadedConfig {
   const problems: string[] = [];
   const layers = [flagLayer(sources, problems), variableLayer(sources, problems)];
-  // These are reported only together with a problem, because a valid value may contain an unusual space.
-  const likelyCauses: string[] = [];
-  layers.push(fileLayer(sources, problems, likelyCauses));
+  layers.push(fileLayer(sources, problems));
   const raw: Record<string, unknown> = {};
   const origins: Partial<Record<ConfigKey, ConfigOrigin>> = {};
   const from = new Map<string, string>();
@@ -92,12 +90,12 @@ export function loadConfig(sources: ConfigSources): LoadedConfig {
         : "";
       problems.push(`${describeKey(key, from)} ${problem}, not ${formatValue(raw[key])}${hint}`);
     }
-    throw invalid([...likelyCauses, ...problems]);
+    throw invalid(problems);
   }
-  if (problems.length > 0) throw invalid([...likelyCauses, ...problems]);
+  if (problems.length > 0) throw invalid(problems);
   const config = complete(read.value, origins, problems);
   checkCombinations(config, sources.readFile, problems);
-  if (problems.length > 0) throw invalid([...likelyCauses, ...problems]);
+  if (problems.length > 0) throw invalid(problems);
   return { config, origins: completeOrigins(origins) };
 }
 
@@ -148,7 +146,7 @@ function variableLayer(sources: ConfigSources, problems: string[]): Layer {
   return { origin: "variable", values, nameOf: (field) => field.variable };
 }
 
-function fileLayer(sources: ConfigSources, problems: string[], likelyCauses: string[]): Layer {
+function fileLayer(sources: ConfigSources, problems: string[]): Layer {
   const values = new Map<string, unknown>();
   const path = sources.flags["config"] ?? sources.env[FILE_VARIABLE];
   const layer: Layer = { origin: "file", values, nameOf: (field) => `${field.key} in ${path}` };
@@ -157,7 +155,7 @@ function fileLayer(sources: ConfigSources, problems: string[], likelyCauses: str
     problems.push("config (--config) must be the path of a YAML file");
     return layer;
   }
-  const parsed = readYaml(sources, expandHome(path, sources.env), problems, likelyCauses);
+  const parsed = readYaml(sources, expandHome(path, sources.env), problems);
   if (parsed === undefined || parsed === null) return layer;
   if (typeof parsed !== "object" || Array.isArray(parsed)) {
     problems.push(`config (--config): ${path} must contain keys and values, such as "nodeId: 1"`);
@@ -170,12 +168,7 @@ function fileLayer(sources: ConfigSources, problems: string[], likelyCauses: str
   return layer;
 }
 
-function readYaml(
-  sources: ConfigSources,
-  path: string,
-  problems: string[],
-  likelyCauses: string[],
-): unknown {
+function readYaml(sources: ConfigSources, path: string, problems: string[]): unknown {
   let text: string;
   try {
     text = sources.readFile(path);
@@ -183,8 +176,6 @@ function readYaml(
     problems.push(`config (--config): ${path} could not be read: ${messageOf(error)}`);
     return undefined;
   }
-  const space = describeUnusualSpace(text);
-  if (space !== undefined) likelyCauses.push(`config (--config): in ${path}, ${space}`);
   try {
     return parseYaml(text);
   } catch (error) {

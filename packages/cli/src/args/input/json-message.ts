@@ -1,6 +1,6 @@
 /** Parses a new message in JSON. The output of `kqueuey receive --json` is valid input. */
 import type { AttributeValue, JobOptions, NewMessage, Priority } from "@kqueuey/client";
-import { describeJsonError, errorMessage, isRecord, KQueueyError } from "@kqueuey/contract";
+import { errorMessage, isRecord, KQueueyError } from "@kqueuey/contract";
 import { memberSources } from "./json-source.ts";
 
 /** A new message in its object form. */
@@ -112,9 +112,7 @@ export function parseJsonObject(line: string | Uint8Array): Readonly<Record<stri
   try {
     value = JSON.parse(text);
   } catch (error) {
-    throw invalidMessage(
-      describeDocument(text) ?? `invalid JSON: ${describeJsonError(text, error)}`,
-    );
+    throw invalidMessage(describeDocument(text) ?? `invalid JSON: ${errorMessage(error)}`);
   }
   if (isRecord(value)) return value;
   throw invalidMessage(

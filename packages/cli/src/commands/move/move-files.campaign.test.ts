@@ -239,11 +239,11 @@ describe("a target file that changes during the move", () => {
     expect((await t.move()).out).toBe("moved 20 messages to q\n");
   });
 
-  test("a file with CR line endings is read as a source, and left intact as a target", async () => {
+  test("a file with CR line endings is refused on either side, and left intact", async () => {
     const content = '{"key":"1","body":"a"}\r{"key":"2","body":"b"}\r';
     const t = await withFile(content);
-    await t.move();
-    expect(await t.texts()).toEqual(["a", "b"]);
+    expect(await t.cli.run("move", t.file, "q")).toMatchObject(refusal("end with CR"));
+    expect(await t.texts()).toEqual([]);
     expect(await t.cli.run("move", "q", t.file)).toMatchObject(refusal("end with CR"));
     expect(t.read()).toBe(content);
   });
