@@ -21,7 +21,7 @@ import { ERROR_TABLES } from "./errors.ts";
 import { API_LIMITS_TABLE, JOB_LIMITS_TABLE, QUEUE_LIMITS_TABLE } from "./limits.ts";
 import { codeList, table, withSections } from "./markdown.ts";
 import { methodList } from "./methods.ts";
-import { alertTable, metricLists } from "./metrics.ts";
+import { alertTable, metricTables } from "./metrics.ts";
 import { permissionRows } from "./permissions.ts";
 import { ATTRIBUTE_NAMES, ATTRIBUTE_VALUES } from "./queue-attributes.ts";
 import { SETTINGS_TABLE } from "./settings.ts";
@@ -64,7 +64,7 @@ const PAGES: Readonly<Record<string, (page: string) => string | Promise<string>>
     queues: QUEUE_LIMITS_TABLE,
     jobs: JOB_LIMITS_TABLE,
   }),
-  "docs/reference/metrics.md": withSections({ alerts: alertTable(), table: metricLists() }),
+  "docs/reference/metrics.md": withSections({ alerts: alertTable(), table: metricTables() }),
   "docs/reference/permissions.md": withSections({
     table: table(["Calls", "Right", "Policy action"], permissionRows()),
   }),

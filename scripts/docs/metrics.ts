@@ -1,27 +1,30 @@
-/** The lists of metrics, grouped by the node that reports them, and the table of alerts. */
+/** The tables of metrics, grouped by the node that reports them, and the table of alerts. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { METRICS } from "../../packages/server/src/observe/metrics/catalogue.ts";
 import { ROOT } from "../bootstrap.mjs";
 import { code, codeList, table } from "./markdown.ts";
 
-/** The remark in a help text that names the reporter. */
-const REPORTER = / \(reported by (the (?:cluster|queue's|topic's) leader) only/;
+/** The remark in a help text that a heading replaces. It may continue after a comma. */
+const REPORTER = / \(reported by (the (?:cluster|queue's|topic's) leader) only(?:, ([^)]+))?\)/;
 
-/** One list of metrics for each kind of reporter, without the deprecated aliases. */
-export function metricLists(): string {
-  const namesByHeading = new Map<string, string[]>();
+/** One table of metrics and their descriptions for each kind of reporter. */
+export function metricTables(): string {
+  const rowsByHeading = new Map<string, string[][]>();
   for (const [name, metric] of Object.entries(METRICS)) {
-    if (metric.help.startsWith("Deprecated")) continue;
-    const [, reporter = "each node"] = REPORTER.exec(metric.help) ?? [];
-    const series = "labels" in metric ? `${name}{${metric.labels.join(",")}}` : name;
+    const [, reporter = "each node", remark] = REPORTER.exec(metric.help) ?? [];
+    const series = "labels" in metric ? `${name}{${metric.labels.join(", ")}}` : name;
+    const help = metric.help.replace(REPORTER, remark === undefined ? "" : ` (${remark})`);
     const impliedType = name.endsWith("_total") ? "counter" : "gauge";
     const type = metric.type === impliedType ? "" : ` (${metric.type})`;
     const heading = `### Reported by ${reporter}`;
-    namesByHeading.set(heading, [...(namesByHeading.get(heading) ?? []), code(series) + type]);
+    rowsByHeading.set(heading, [
+      ...(rowsByHeading.get(heading) ?? []),
+      [code(series) + type, help],
+    ]);
   }
-  return [...namesByHeading]
-    .flatMap(([heading, names]) => [heading, names.join(",\n")])
+  return [...rowsByHeading]
+    .flatMap(([heading, rows]) => [heading, table(["Metric", "Description"], rows)])
     .join("\n\n");
 }
 
