@@ -1,6 +1,6 @@
 /**
  * Evaluates the alert rules, the dashboard and the KEDA query on the metrics of a real cluster with data groups. Users
- * keep the files of release 0.2.0 after an upgrade, so those are evaluated too.
+ * keep the files of the previous release after an upgrade, so those are evaluated too.
  */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
@@ -12,10 +12,10 @@ import { HttpQueue } from "../harness/http-queue.ts";
 import { listAt, textAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
 import { run } from "../tools/run.ts";
+import { PREVIOUS_RELEASE } from "../versions/releases.ts";
 import { scrapedService } from "./manifests.ts";
 import { DEPLOY, evaluate, expectation, type Series } from "./promtool.ts";
 
-const EARLIER_COMMIT = "ac25d5c";
 const QUEUES = ["orders", "b", "c", "d", "e"];
 /** Each queue has a managed dead-letter queue. */
 const QUEUE_COUNT = 2 * QUEUES.length;
@@ -28,9 +28,10 @@ test("the current and the earlier monitoring files count each message once and d
   skip,
 }) => {
   const current = await readFiles(async (path) => readFileSync(join(DEPLOY, path), "utf8"));
+  const { commit } = PREVIOUS_RELEASE;
   const earlier = await readFiles(async (path) => {
-    const shown = await run("git", ["show", `${EARLIER_COMMIT}:deploy/${path}`], { cwd: DEPLOY });
-    return shown.ok ? shown.output : skip(`the git history does not have ${EARLIER_COMMIT}`);
+    const shown = await run("git", ["show", `${commit}:deploy/${path}`], { cwd: DEPLOY });
+    return shown.ok ? shown.output : skip(`the git history does not have ${commit}`);
   });
   const service = await scrapedService(skip);
   const withService = (all: readonly Series[]): Series[] =>
@@ -67,17 +68,16 @@ test("the current and the earlier monitoring files count each message once and d
   );
   for (const { rules, queries, scalerQuery } of [current, earlier]) {
     const sumOf = (metric: RegExp) => `sum(${queries.find((query) => metric.test(query))})`;
-    // Only the current dashboard leaves out the managed queues.
-    const shownQueues = rules === current.rules ? QUEUES.length : QUEUE_COUNT;
+    // The dashboard leaves out the managed queues.
     const expected = [
       `${sumOf(/\(kqueuey_leader\)/)} == bool 1`,
-      `${sumOf(/\(kqueuey_queues\b/)} == bool ${shownQueues}`,
+      `${sumOf(/\(kqueuey_queues\b/)} == bool ${QUEUES.length}`,
       `${sumOf(/\(kqueuey_messages\b/)} == bool ${QUEUES.length * MESSAGES_PER_QUEUE}`,
       `${sumOf(/\(kqueuey_queue_messages\b/)} == bool ${QUEUES.length * MESSAGES_PER_QUEUE}`,
       `${scalerQuery} == bool ${MESSAGES_PER_QUEUE}`,
     ].map((query) => expectation(query, ["{}"]));
     // The repeated scrape describes backlogs that no worker has consumed for half an hour.
-    const alerts = rules === current.rules ? ['{alertname="KQueueyQueueStalled"}'] : [];
+    const alerts = ['{alertname="KQueueyQueueStalled"}'];
     const tests = [expectation(FIRING, alerts), ...expected];
     await evaluate([{ input_series: withService(healthy), promql_expr_test: tests }], skip, rules);
   }
@@ -91,6 +91,7 @@ test("the current and the earlier monitoring files count each message once and d
     "group 1 to lose its leader",
     (series) =>
       matching(series, /^kqueuey_group_has_leader\{group="1"/, "0").length === 1 &&
+      matching(series, /^kqueuey_condition\{condition="group\.leaderless"/, "1").length === 1 &&
       matching(series, /^kqueuey_leader/, "1").length === 1,
   );
   const fires = (name: string) => [
@@ -102,8 +103,8 @@ test("the current and the earlier monitoring files count each message once and d
       ],
     },
   ];
-  await evaluate(fires('alertname="KQueueyGroupWithoutLeader",group="1"'), skip, current.rules);
-  await evaluate(fires('condition="group.leaderless"'), skip, earlier.rules);
+  for (const { rules } of [current, earlier])
+    await evaluate(fires('alertname="KQueueyGroupWithoutLeader",group="1"'), skip, rules);
 });
 
 async function readFiles(read: (path: string) => Promise<string>) {
