@@ -132,7 +132,7 @@ test("a failure halfway names its line and shows what was already done", async (
   const { code, out, err } = await apply(FILE);
   expect(code).toBe(4);
   expect(out).toContain("created queue orders\n");
-  expect(err).toContain("UNAVAILABLE: q.yaml:6: no leader");
+  expect(err).toContain("UNAVAILABLE: q.yaml:7: no leader");
 });
 
 test("the example of the guide can be applied, and is then unchanged", async () => {

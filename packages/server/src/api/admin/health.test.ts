@@ -55,7 +55,6 @@ describe("health endpoints", () => {
       status: "ok",
       nodeId: 7,
       longestIteration: { wallMs: 3.46, cpuMs: 1 },
-      longestTurn: { wallMs: 3.46, cpuMs: 1 },
       log: { syncs: 12, appliedIndex: 10 },
       conditions: ["disk.full"],
     });

@@ -63,15 +63,7 @@ function liveness(health: NodeHealth): PlainResponse {
   };
   const { nodeId } = health;
   const conditions = health.conditions();
-  // `longestTurn` is the deprecated name of `longestIteration`.
-  return json(200, {
-    status: "ok",
-    nodeId,
-    longestIteration,
-    longestTurn: longestIteration,
-    log: health.log(),
-    conditions,
-  });
+  return json(200, { status: "ok", nodeId, longestIteration, log: health.log(), conditions });
 }
 
 function readiness(health: NodeHealth): PlainResponse {

@@ -57,7 +57,7 @@ test("GET /lostz lists the lost messages", async () => {
 test("POST /lostz discards the given messages", async () => {
   const { call, discarded } = setUp();
   const { status, body } = await call("POST", '{"messages":[{"entry":7,"offset":30}]}');
-  expect([status, JSON.parse(String(body))]).toEqual([200, { discarded: 1, givenUp: 1 }]);
+  expect([status, JSON.parse(String(body))]).toEqual([200, { discarded: 1 }]);
   expect(discarded).toEqual([{ entry: 7, offset: 30 }]);
 });
 

@@ -102,8 +102,7 @@ async function handle(deps: LostHandlerDeps, request: PlainRequest): Promise<Pla
     (named === null ? await discardInDataGroups(deps, request, refs) : undefined) ??
     (await discardHere(replica, own));
   const discarded = named === null ? refs.length : own.length;
-  // `givenUp` is the deprecated name of `discarded`.
-  return failure ?? json(200, { discarded, givenUp: discarded });
+  return failure ?? json(200, { discarded });
 }
 
 /** Adds to group 0's list what the leader of each data group has found. */

@@ -116,7 +116,6 @@ test("the leader exports metrics for its calls, its queues and its WAL", async (
     kqueuey_leader: 1,
     kqueuey_connections: 4,
     kqueuey_loop_iteration_max_seconds: 0.012,
-    kqueuey_longest_turn_seconds: 0.012,
   });
 });
 

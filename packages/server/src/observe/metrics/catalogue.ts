@@ -297,10 +297,6 @@ export const METRICS = {
     type: "gauge",
     help: "Longest time for which the engine blocked the event loop in the last one to two minutes.",
   },
-  kqueuey_longest_turn_seconds: {
-    type: "gauge",
-    help: "Deprecated alias of kqueuey_loop_iteration_max_seconds.",
-  },
   kqueuey_memory_limit_bytes: {
     type: "gauge",
     help: "Memory available to the process: the container's limit, or the machine's memory.",

@@ -58,7 +58,7 @@ test("the KEDA scaler uses only existing metrics", () => {
   for (const name of names) expect(Object.keys(METRICS)).toContain(name);
 });
 
-test("the dashboard and alerts together use exactly the metrics that are not deprecated", () => {
+test("the dashboard and alerts together use exactly the metrics of the catalogue", () => {
   const rules: unknown = parse(readFileSync(new URL("prometheus/alerts.yaml", DEPLOY), "utf8"));
   const text = readFileSync(new URL("grafana/kqueuey.json", DEPLOY), "utf8");
   const dashboard: unknown = JSON.parse(text);
@@ -70,8 +70,7 @@ test("the dashboard and alerts together use exactly the metrics that are not dep
       .flatMap((panel) => panel.panels ?? panel)
       .flatMap((panel) => panel.targets.map(({ expr }) => expr)),
   ];
-  const current = Object.entries(METRICS).filter(([, { help }]) => !help.startsWith("Deprecated"));
-  expect([...new Set(metricsOf(queries))].sort()).toEqual(current.map(([name]) => name).sort());
+  expect([...new Set(metricsOf(queries))].sort()).toEqual(Object.keys(METRICS).sort());
 });
 
 // In its automatic text mode, Grafana hides the name of a panel's only series.

@@ -82,9 +82,7 @@ export async function renderNodeMetrics(
   addDiskMetrics(exposition, sources.engine);
   addMaintenanceMetrics(exposition, sources.engine);
   exposition.add("kqueuey_connections", sources.connections());
-  const longestIteration = sources.longestIterationMs() / 1_000;
-  exposition.add("kqueuey_loop_iteration_max_seconds", longestIteration);
-  exposition.add("kqueuey_longest_turn_seconds", longestIteration);
+  exposition.add("kqueuey_loop_iteration_max_seconds", sources.longestIterationMs() / 1_000);
   exposition.add("kqueuey_memory_budget_bytes", sources.memoryBudgetBytes);
   const { retainedBytes, budgetBytes } = sources.engine.memory;
   exposition.add("kqueuey_job_memory_bytes", retainedBytes);
@@ -138,7 +136,7 @@ function addClusterMetrics(exposition: Exposition, sources: MetricSources): void
   const { failuresTolerated, groups } = clusterHealth(knowledgeOf(engine, reports));
   exposition.add("kqueuey_failures_tolerated", failuresTolerated);
   const dataGroups = groups.filter(({ id, isFounding }) => id !== METADATA_GROUP && !isFounding);
-  // The alert rules of earlier releases know no metric of data groups, but they fire for any condition.
+  // An alert rule that fires for any condition thus also covers a data group without a leader.
   const isLeaderless = dataGroups.some(({ leader }) => leader === undefined);
   exposition.add("kqueuey_condition", isLeaderless ? 1 : 0, { condition: "group.leaderless" });
   for (const group of dataGroups) {
