@@ -10,6 +10,7 @@ const start = relative(ROOT, process.env.INIT_CWD ?? ROOT);
 if (start.startsWith("..") || isAbsolute(start)) {
   requireNode();
   await build();
-  const program = join(ROOT, "scripts", "pack.ts");
-  process.exitCode = await run(process.execPath, ["--import", "tsx", program, "--dirty"]);
+  const program = join(ROOT, "scripts", "release", "main.ts");
+  const args = ["--import", "tsx", program, "packages", "--dirty"];
+  process.exitCode = await run(process.execPath, args);
 }

@@ -47,9 +47,6 @@ const SECTIONS = {
   Decisions: ["adr/"],
 };
 
-/** The title of a page that only links to its new location. The sidebar omits such pages. */
-const MOVED_TITLE = "Moved";
-
 /** Repository files outside `docs/` that pages link to. The site carries a copy of each. */
 const linkedFiles = new Set();
 
@@ -83,7 +80,7 @@ function pagesOf(entry) {
   const named = Object.values(SECTIONS).flat();
   const pages = readdirSync(join(ROOT, "docs", entry)).map((name) => entry + name);
   return pages.filter(
-    (page) => page.endsWith(".md") && !named.includes(page) && titleOf(page) !== MOVED_TITLE,
+    (page) => page.endsWith(".md") && !named.includes(page),
   );
 }
 

@@ -123,7 +123,7 @@ describe("the installed client package", () => {
   });
 });
 
-test("npm run release reproduces the packages of npm run pack in a folder inside the repository", async () => {
+test("npm run release reproduces the installed packages in a folder inside the repository", async () => {
   mkdirSync(join(ROOT, "release"), { recursive: true });
   const folder = mkdtempSync(join(ROOT, "release", ".test-"));
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }));

@@ -31,11 +31,12 @@ export async function installProject(env: Readonly<Record<string, string>>): Pro
     remove: () => rmSync(folder, { recursive: true, force: true }),
   };
   const packages = join(folder, "packages");
-  const pack = ["--import", "tsx", "scripts/pack.ts", "--dirty", "--to", packages];
+  const pack = ["--import", "tsx", "scripts/release/main.ts", "packages", "--dirty", "--to", packages];
   const packed = outputOf(await run(process.execPath, pack, { cwd: ROOT }));
   const paths = packed
     .trim()
     .split("\n")
+    .filter((path) => path.endsWith(".tgz"))
     .map((path) => join(ROOT, path));
   writeFileSync(join(folder, "package.json"), '{ "private": true }\n');
   await project.run("npm", "install", "--offline", "--no-audit", ...paths);

@@ -28,7 +28,7 @@ const FAKE_FILES = {
   "packages/cli/bin/kqueuey.js": PRINT_ARGUMENTS,
   "scripts/checks/main.ts": PRINT_ARGUMENTS,
   "scripts/bundle.mjs": "",
-  "scripts/pack.ts": `import { cpSync } from "node:fs";
+  "scripts/release/main.ts": `import { cpSync } from "node:fs";
     cpSync("packages/cli", "release/kqueuey", { recursive: true });`,
 };
 

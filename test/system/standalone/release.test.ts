@@ -1,4 +1,4 @@
-/** Tests the outputs of `npm run release` and `npm run pack`. The tests in ../install cover the npm packages. */
+/** Tests the outputs of `npm run release`. The tests in ../install cover the npm packages. */
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
@@ -23,22 +23,22 @@ afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 /** Builds into `folder`, with an unusual umask and time zone. */
 function build(...args: readonly string[]): Promise<RunResult> {
-  const command = [process.execPath, "--import", "tsx", ...args, "--dirty", "--to", folder];
+  const command = [process.execPath, "--import", "tsx", "scripts/release/main.ts", ...args, "--dirty", "--to", folder];
   const options = { cwd: ROOT, env: { TZ: "Asia/Kathmandu" } };
   return run("sh", ["-c", 'umask 077 && exec "$@"', "sh", ...command], options);
 }
 
-test("pack --standalone reproduces the release's archive under another umask, and writes a .sha256 file", async ({
+test("the archive is reproduced under another umask, and SHA256SUMS describes it", async ({
   skip,
 }) => {
   const { archive } = await requireStandalone(skip);
   const name = basename(archive);
-  const { ok, output } = await build("scripts/pack.ts", "--standalone");
+  const { ok, output } = await build("archive");
   expect(ok, output).toBe(true);
-  expect(readdirSync(folder).sort()).toEqual([name, `${name}.sha256`]);
+  expect(readdirSync(folder).sort()).toEqual(["SHA256SUMS", name, SBOM].sort());
   const expected = checksumsOf(dirname(archive), [name]);
   expect(checksumsOf(folder, [name])).toBe(expected);
-  expect(readFileSync(join(folder, `${name}.sha256`), "utf8")).toBe(expected);
+  expect(readFileSync(join(folder, "SHA256SUMS"), "utf8")).toContain(expected);
 });
 
 test("the SBOM lists the runtime and the direct, indirect and console libraries, and no build tools", async ({
@@ -63,7 +63,7 @@ test("Helm renders the same manifests from the chart package as from its sources
 }) => {
   const helm = join(requireTool(TOOLS.helm, skip), "env/bin/helm");
   const chart = `kqueuey-chart-${VERSION}.tgz`;
-  expect(await build("scripts/release/main.ts", "chart")).toMatchObject({ ok: true });
+  expect(await build("chart")).toMatchObject({ ok: true });
   expect(readdirSync(folder).sort()).toEqual(["SHA256SUMS", SBOM, chart]);
   const render = (path: string) => run(helm, ["template", "queue", path, "--set=auth=off"]);
   const { output } = await render(join(ROOT, "deploy/helm/kqueuey"));
@@ -75,7 +75,7 @@ test("with --image, the chart package defaults to that repository, and SHA256SUM
 }) => {
   const helm = join(requireTool(TOOLS.helm, skip), "env/bin/helm");
   const [chart, image] = [`kqueuey-chart-${VERSION}.tgz`, "ghcr.io/example/kqueuey"];
-  const result = await build("scripts/release/main.ts", "chart", "--image", image);
+  const result = await build("chart", "--image", image);
   expect(result).toMatchObject({ ok: true });
   const helmOutput = async (...args: string[]) => (await run(helm, args, { cwd: folder })).output;
   expect(await helmOutput("template", chart, "--set=auth=off")).toContain(
@@ -89,14 +89,14 @@ test("SHA256SUMS keeps the files of earlier builds that are still in the folder"
   for (const name of ["kept.tgz", "deleted.tgz", SBOM]) writeFileSync(join(folder, name), name);
   writeFileSync(join(folder, "SHA256SUMS"), checksumsOf(folder, readdirSync(folder)));
   rmSync(join(folder, "deleted.tgz"));
-  expect(await build("scripts/release/main.ts", "chart")).toMatchObject({ ok: true });
+  expect(await build("chart")).toMatchObject({ ok: true });
   expect(readFileSync(join(folder, "SHA256SUMS"), "utf8")).toBe(
     checksumsOf(folder, [`kqueuey-chart-${VERSION}.tgz`, SBOM, "kept.tgz"]),
   );
 });
 
 test("an unknown release target is refused before anything is built", async () => {
-  expect(await build("scripts/release/main.ts", "chart", "windows")).toEqual({
+  expect(await build("chart", "windows")).toEqual({
     ok: false,
     output: expect.stringContaining('Unknown target "windows"; choose from archive, packages'),
   });

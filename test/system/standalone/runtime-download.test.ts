@@ -1,4 +1,4 @@
-/** Tests how `npm run pack -- --standalone` fails when the user's registry does not supply the pinned runtime. */
+/** Tests how `npm run release -- archive` fails when the user's registry does not supply the pinned runtime. */
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer, type RequestListener } from "node:http";
@@ -31,7 +31,7 @@ async function packAndFail(registry: RequestListener): Promise<string> {
     npm_config_cache: join(folder, "cache"),
     npm_config_update_notifier: "false",
   };
-  const args = ["--import", "tsx", "scripts/pack.ts", "--standalone", "--dirty", "--to", to];
+  const args = ["--import", "tsx", "scripts/release/main.ts", "archive", "--dirty", "--to", to];
   const { ok, output } = await run(process.execPath, args, { cwd: ROOT, env });
   expect(ok, output).toBe(false);
   expect(readdirSync(to)).toEqual([]);
