@@ -79,9 +79,7 @@ function pagesOf(entry) {
   if (!entry.endsWith("/")) return [entry];
   const named = Object.values(SECTIONS).flat();
   const pages = readdirSync(join(ROOT, "docs", entry)).map((name) => entry + name);
-  return pages.filter(
-    (page) => page.endsWith(".md") && !named.includes(page),
-  );
+  return pages.filter((page) => page.endsWith(".md") && !named.includes(page));
 }
 
 function titleOf(page) {

@@ -94,7 +94,7 @@ test("careless batch handlers store every good job once and unchanged, within th
   );
   expect(starts).toBeGreaterThan(IDS.length);
   expect(excessMax).toBe(0);
-  const dead = await client.peekMessages("payments", { state: "dead_letters", limit: 100 });
+  const dead = await client.peekMessages("payments", { state: "dead", limit: 100 });
   const bad = IDS.filter(isBad).map((id) => JSON.stringify({ id, amount: -1 }));
   expect(dead.messages.map(({ text = "" }) => text).sort()).toEqual(bad.sort());
 });

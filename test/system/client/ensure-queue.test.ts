@@ -37,7 +37,7 @@ test("concurrent ensureQueue calls apply all requested attributes, and an immuta
   await client.ensureQueue("b.fifo");
   const [without, identified] = await Promise.allSettled([
     plain.send({ body: "1", groupId: "g" }),
-    plain.send({ body: "2", groupId: "g", deduplicationId: "2" }),
+    plain.send({ body: "2", groupId: "g", key: "2" }),
   ]);
   expect(without).toMatchObject({ status: "fulfilled", value: { sequence: 1 } });
   expect(identified).toMatchObject({ status: "fulfilled", value: { sequence: 2 } });

@@ -41,7 +41,7 @@ async function populate(client: ClusterClient): Promise<InFlight> {
   });
   const steps = client.queue("steps.fifo");
   for (const body of ["a1", "a2", "b1"]) {
-    await steps.send({ body, groupId: body.slice(0, 1), deduplicationId: body });
+    await steps.send({ body, groupId: body.slice(0, 1), key: body });
   }
   const [step] = await steps.receive();
   assert.ok(order !== undefined && step !== undefined);
@@ -69,7 +69,7 @@ async function checkRestored(client: ClusterClient): Promise<void> {
   expect(dead?.text).toBe("failed");
 
   const steps = client.queue("steps.fifo");
-  await steps.send({ body: "again", groupId: "a", deduplicationId: "a2" });
+  await steps.send({ body: "again", groupId: "a", key: "a2" });
   const inOrder: string[] = [];
   for (let attempt = 0; attempt < 3; attempt++) {
     const batch = await steps.receive({ maxMessages: 10 });

@@ -172,7 +172,7 @@ async function runJobs(application: Application): Promise<Backlog> {
 
   const dead = await send("broken");
   await waitForDeadLetter(application, dead);
-  await application.operator.startMoveTask(QUEUE, { deadLetters: true });
+  await application.operator.redrive(QUEUE);
   await expect.poll(() => deliveries["broken"], POLL).toEqual(["1", "last", "1", "last"]);
   await waitForDeadLetter(application, dead);
 
@@ -200,7 +200,7 @@ async function runJobs(application: Application): Promise<Backlog> {
 
 async function waitForDeadLetter({ consumer }: Application, id: string): Promise<void> {
   await expect
-    .poll(() => consumer.peekMessages(QUEUE, { state: "dead_letters" }), POLL)
+    .poll(() => consumer.peekMessages(QUEUE, { state: "dead" }), POLL)
     .toMatchObject({ messages: [{ id, text: "broken", groupId: GROUP }] });
 }
 
@@ -258,7 +258,7 @@ async function finishBacklog(
   const worker = consumer.queue(QUEUE).work(({ text, receiveCount }) => `${text} ${receiveCount}`);
   expect(await jobs.cancel({ key: REMINDER.key })).toBe("cancelled");
   await consumer.queue(QUEUE).reschedule(backlog.postponed, { delayMs: 0 });
-  await operator.startMoveTask(QUEUE, { deadLetters: true });
+  await operator.redrive(QUEUE);
   const ids = [backlog.dead, backlog.postponed, backlog.reminder, backlog.abandoned];
   await expect
     .poll(() => Promise.all(ids.map((id) => jobs.result(id))), POLL)

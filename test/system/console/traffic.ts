@@ -74,7 +74,7 @@ export class Traffic {
     const mails = { welcome: "Welcome, Ada", order: "Your first order" };
     for (const [id, subject] of Object.entries(mails)) {
       const data = { subject, to: "ada@example.org" };
-      await emails.send({ data, groupId: "ada", deduplicationId: id });
+      await emails.send({ data, groupId: "ada", key: id });
     }
     await emails.receive({ maxMessages: 1, visibilityTimeoutMs: 600_000 });
   }

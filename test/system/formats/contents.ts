@@ -1,8 +1,8 @@
 /** Defines the data that one version writes into a format fixture, and checks that later versions read all of it. */
 import assert from "node:assert/strict";
 import type { ClusterClient, Message, QueueDescription } from "@kqueuey/client";
-import { listAt, numberAt, textAt } from "../harness/rpc.ts";
-import { take } from "./features/feature.ts";
+import { callWithRetries, listAt, numberAt, textAt } from "../harness/rpc.ts";
+import { type Connection, take } from "./features/feature.ts";
 import { checkJobs, JOBS_QUEUE } from "./job-contents.ts";
 import {
   checkLoggedPartitions,
@@ -60,7 +60,7 @@ export function notesOf(value: unknown): Notes {
 
 /** Writes the fixture's queues and messages. `checkpoint` must resolve once all data so far is checkpointed. */
 export async function populate(
-  client: ClusterClient,
+  { client, url }: Connection,
   checkpoint: () => Promise<void>,
 ): Promise<Notes> {
   await client.createQueue("dead", { attributes: { retentionMs: RETENTION_MS } });
@@ -70,7 +70,7 @@ export async function populate(
   // These are long polls, because a new leader of an early release may answer a short poll before it has caught up.
   await orders.tombstone(await take(orders, DELETED));
   const held = await take(orders, IN_FLIGHT);
-  const step = await populateFifo(client);
+  const step = await populateFifo({ client, url });
   await client.createQueue("bulk");
   await checkpoint();
   const later = Array.from({ length: AFTER_CHECKPOINT }, (_, i) => order(MESSAGES + i));
@@ -81,18 +81,20 @@ export async function populate(
 /** Sends a message with a deduplication key, then receives and acknowledges it. */
 export async function useDeduplicationKey(client: ClusterClient, key: string): Promise<void> {
   const bulk = client.queue("bulk");
-  await bulk.send({ body: "once", deduplicationId: key });
+  await bulk.send({ body: "once", key });
   await bulk.tombstone(await bulk.receive({ maxMessages: 10 }));
 }
 
-async function populateFifo(client: ClusterClient): Promise<string> {
+async function populateFifo({ client, url }: Connection): Promise<string> {
   const fifo = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
   const attributes = { fifo, visibilityTimeoutMs: LEASE_MS, retentionMs: RETENTION_MS };
   await client.createQueue("steps.fifo", { attributes });
   const steps = client.queue("steps.fifo");
   for (let i = 0; i < 10; i++) {
     for (const groupId of ["a", "b"]) {
-      await steps.send({ body: `${groupId}${i}`, groupId, deduplicationId: `${groupId}-${i}` });
+      // The native API names the key alike in all releases, but their clients do not.
+      const message = { text: `${groupId}${i}`, groupId, deduplicationId: `${groupId}-${i}` };
+      await callWithRetries(url, "QueueService/Send", { queue: steps.name, messages: [message] });
     }
   }
   const [first] = await steps.receive({ waitMs: 20_000 });
@@ -109,7 +111,7 @@ function order(number: number): { body: string; attributes: Record<string, strin
 
 /** Throws unless everything that `populate` stored is present and unchanged. `otherQueues` must exist too. */
 export async function checkContents(
-  client: ClusterClient,
+  { client, url }: Connection,
   notes: Notes,
   otherQueues: readonly string[] = [],
 ): Promise<void> {
@@ -137,12 +139,15 @@ export async function checkContents(
   if (deadLetterId !== undefined) await checkDeadLetter(client, deadLetterId);
   if (resultId !== undefined) await checkJobs(client, resultId, "logged");
   if (heldInPartition === undefined) return;
-  await checkPartitions(client, heldInPartition);
+  await checkPartitions({ client, url }, heldInPartition);
   await checkLoggedPartitions(client);
 }
 
 /** Throws unless a cluster that was restored from a backup has all messages. A restore ends every lease. */
-export async function checkRestoredContents(client: ClusterClient, notes: Notes): Promise<void> {
+export async function checkRestoredContents(
+  { client, url }: Connection,
+  notes: Notes,
+): Promise<void> {
   const hasPartitions = notes.heldInPartition !== undefined;
   await checkQueues(client, [
     ...(notes.resultId === undefined ? [] : [JOBS_QUEUE]),
@@ -163,7 +168,7 @@ export async function checkRestoredContents(client: ClusterClient, notes: Notes)
     );
   }
   if (notes.key !== undefined) await checkKey(client, notes.key);
-  if (hasPartitions) await checkPartitions(client, undefined);
+  if (hasPartitions) await checkPartitions({ client, url }, undefined);
 }
 
 /** Checks the list of queues and the definition of `orders`, and returns that queue's description. */
@@ -189,7 +194,7 @@ async function checkDeadLetter(client: ClusterClient, messageId: string): Promis
 }
 
 async function checkKey(client: ClusterClient, key: string): Promise<void> {
-  await client.queue("bulk").send({ body: "twice", deduplicationId: key });
+  await client.queue("bulk").send({ body: "twice", key });
   assert.equal((await client.describeQueue("bulk")).available, 0);
 }
 

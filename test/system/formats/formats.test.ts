@@ -37,7 +37,7 @@ describe("disk format compatibility", () => {
     const inTransit = listAt(notes, "inTransit").map(String);
     if (features.length > 0) await checkFeatures({ client, url: cluster.url(1) }, features, false);
     else if (inTransit.length > 0) await checkArrivals(client, inTransit);
-    else await checkContents(client, notesOf(notes));
+    else await checkContents({ client, url: cluster.url(1) }, notesOf(notes));
   });
 
   test.each(readdirSync(BACKUP_FOLDER))("the backup %s restores all its messages", async (file) => {
@@ -48,7 +48,7 @@ describe("disk format compatibility", () => {
     await using client = createClient({ endpoints: cluster.endpoints });
     const features = listAt(notes, "features");
     if (features.length > 0) await checkFeatures({ client, url: cluster.url(1) }, features, true);
-    else await checkRestoredContents(client, notesOf(notes));
+    else await checkRestoredContents({ client, url: cluster.url(1) }, notesOf(notes));
   });
 
   test.each(readdirSync(RESTORED_FOLDER))(

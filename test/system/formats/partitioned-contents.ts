@@ -1,7 +1,9 @@
 /** Defines the partitioned queues of the fixtures from feature level 4, and checks that later versions read them. */
 import assert from "node:assert/strict";
 import type { ClusterClient, Message } from "@kqueuey/client";
+import { latestMoveTask, startMoveTask } from "../harness/move-tasks.ts";
 import { until } from "../harness/until.ts";
+import type { Connection } from "./features/feature.ts";
 
 /** The queues that `populatePartitions` creates. */
 export const PARTITIONED_QUEUES: readonly string[] = ["changing.fifo", "spread"];
@@ -17,12 +19,12 @@ const GROUPS = { old: ["a", "b"], new: ["c", "d", "e", "f"] } as const;
  * Writes a standard queue with four partitions, deduplication keys and a completed move task, and a FIFO queue whose
  * first partition is still draining. Returns the receipt handle of the standard queue's one message in flight.
  */
-export async function populatePartitions(client: ClusterClient): Promise<string> {
+export async function populatePartitions({ client, url }: Connection): Promise<string> {
   await client.createQueue("spread", { attributes: { partitions: 4, ...ATTRIBUTES } });
   const spread = client.queue("spread");
-  for (const body of BODIES) await spread.send({ body, deduplicationId: `moved-${body}` });
-  await client.startMoveTask("spread", { destination: "dead" });
-  await until(async () => (await client.listMoveTasks("spread"))[0]?.status === "completed", {
+  for (const body of BODIES) await spread.send({ body, key: `moved-${body}` });
+  await startMoveTask(url, "spread", "dead");
+  await until(async () => (await latestMoveTask(url, "spread")).status === "completed", {
     what: "the move task to complete",
   });
   await sendKeyed(client);
@@ -57,11 +59,11 @@ export async function checkLoggedPartitions(client: ClusterClient): Promise<void
 
 /** Throws unless the data of `populatePartitions` is unchanged. `held` is undefined if a restore has ended the lease. */
 export async function checkPartitions(
-  client: ClusterClient,
+  { client, url }: Connection,
   held: string | undefined,
 ): Promise<void> {
-  const [task] = await client.listMoveTasks("spread");
-  assert.deepEqual([task?.status, task?.moved], ["completed", BODIES.length]);
+  const task = await latestMoveTask(url, "spread");
+  assert.deepEqual([task.status, task.moved], ["completed", BODIES.length]);
   // These are duplicates only if each key still selects the same partition.
   await sendKeyed(client);
   const { available, inFlight, attributes } = await client.describeQueue("spread");
@@ -97,7 +99,7 @@ async function checkFifo(client: ClusterClient): Promise<void> {
 }
 
 async function sendKeyed(client: ClusterClient): Promise<void> {
-  for (const body of BODIES) await client.queue("spread").send({ body, deduplicationId: body });
+  for (const body of BODIES) await client.queue("spread").send({ body, key: body });
 }
 
 async function sendStep(

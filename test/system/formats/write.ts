@@ -91,9 +91,9 @@ try {
 async function recordQueues(): Promise<void> {
   await placeReplicas(flag === "--drop-replicas" ? [3, 5, 3] : [3]);
   mkdirSync(backupFolder);
-  const plain = await populate(client, checkpointAll);
+  const plain = await populate(connection, checkpointAll);
   await archiveKey();
-  const heldInPartition = await populatePartitions(client);
+  const heldInPartition = await populatePartitions(connection);
   const notes = { key: KEY, heldInPartition, resultId: await populateJobs(client), ...plain };
   await backUp();
   save(BACKUP_FOLDER, pack(backupFolder, { ...notes, writtenAtMs: now() }));

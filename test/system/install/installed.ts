@@ -31,7 +31,15 @@ export async function installProject(env: Readonly<Record<string, string>>): Pro
     remove: () => rmSync(folder, { recursive: true, force: true }),
   };
   const packages = join(folder, "packages");
-  const pack = ["--import", "tsx", "scripts/release/main.ts", "packages", "--dirty", "--to", packages];
+  const pack = [
+    "--import",
+    "tsx",
+    "scripts/release/main.ts",
+    "packages",
+    "--dirty",
+    "--to",
+    packages,
+  ];
   const packed = outputOf(await run(process.execPath, pack, { cwd: ROOT }));
   const paths = packed
     .trim()

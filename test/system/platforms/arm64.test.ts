@@ -76,10 +76,10 @@ test("three arm64 nodes open the checkpoints and the log of x64 nodes, which the
   const launcher = await requireEmulatedArchive(skip);
   const cluster = await startCluster();
   await using client = createClient({ endpoints: cluster.endpoints, timeoutMs: WAIT_MS });
-  const notes = await populate(client, () => checkpoint(cluster));
+  const notes = await populate({ client, url: cluster.url(1) }, () => checkpoint(cluster));
 
   await restartWith(cluster, launcher, LONG_TIMEOUTS);
-  await checkContents(client, notes);
+  await checkContents({ client, url: cluster.url(1) }, notes);
   await client.queue("orders").send("written on arm64");
   cluster.program(1).signal("SIGTERM");
   expect((await cluster.program(1).ended(WAIT_MS)).code).toBe(0);

@@ -23,7 +23,16 @@ afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
 /** Builds into `folder`, with an unusual umask and time zone. */
 function build(...args: readonly string[]): Promise<RunResult> {
-  const command = [process.execPath, "--import", "tsx", "scripts/release/main.ts", ...args, "--dirty", "--to", folder];
+  const command = [
+    process.execPath,
+    "--import",
+    "tsx",
+    "scripts/release/main.ts",
+    ...args,
+    "--dirty",
+    "--to",
+    folder,
+  ];
   const options = { cwd: ROOT, env: { TZ: "Asia/Kathmandu" } };
   return run("sh", ["-c", 'umask 077 && exec "$@"', "sh", ...command], options);
 }

@@ -20,7 +20,7 @@ test.for(TESTED_RELEASES.filter(({ hasBackups }) => hasBackups))(
     const source = await prepareCluster({ nodes: 1 });
     startWith(source, 1, earlier.program);
     await source.leader();
-    await using writer = createClient({ endpoints: source.endpoints });
+    await using writer = (await earlier.loadClient()).createClient({ endpoints: source.endpoints });
     await writer.createQueue("orders");
     const { messageId } = await writer.queue("orders").send("first");
     const file = join(source.folder, "backup.kq");

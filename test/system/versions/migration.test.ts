@@ -1,12 +1,13 @@
 /**
- * Tests the migration of running clusters whose release is too old for a rolling upgrade. The current client library
- * writes their data, so these tests also cover its fallbacks for old servers.
+ * Tests the migration of running clusters whose release is too old for a rolling upgrade. Each release's own client
+ * writes its data.
  */
 import { join } from "node:path";
-import { type ClusterClient, createAdminClient, createClient } from "@kqueuey/client";
+import { createAdminClient, createClient } from "@kqueuey/client";
 import { lastReleaseOf } from "@kqueuey/sim";
 import { expect, onTestFailed, onTestFinished, test } from "vitest";
 import { checkContents, type Notes, populate } from "../formats/contents.ts";
+import type { Connection } from "../formats/features/feature.ts";
 import { changeJobsInLog, populateJobs } from "../formats/job-contents.ts";
 import { changePartitionsInLog, populatePartitions } from "../formats/partitioned-contents.ts";
 import type { Cluster } from "../harness/cluster.ts";
@@ -14,7 +15,7 @@ import { startCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
 import { freePorts } from "../harness/ports.ts";
 import { readinessOf } from "../harness/readiness.ts";
-import { CallFailure, call, textAt } from "../harness/rpc.ts";
+import { CallFailure, call, callWithRetries, listAt, textAt } from "../harness/rpc.ts";
 import { CLUSTER_FOLDER, SecureSite } from "../harness/secure-site.ts";
 import { until } from "../harness/until.ts";
 import { expectCleanDrain, startLoad } from "../load/fixture.ts";
@@ -43,13 +44,17 @@ test.for(MIGRATED_RELEASES)(
   { timeout: 600_000 },
   async (release, { skip }) => {
     const { level } = release;
-    const { program } = await buildRelease(release, skip);
+    const earlier = await buildRelease(release, skip);
+    const { program } = earlier;
     const cluster = await startCluster({ program });
-    await using client = createClient({ endpoints: cluster.endpoints, timeoutMs: 60_000 });
-    const kept = await storeMessages(client);
-    if (level >= JOBS_LEVEL) await storeSchedule(client);
-    const { queues } = await client.listQueues();
-    const notes = await storeContents(client, level);
+    const options = { endpoints: cluster.endpoints, timeoutMs: 60_000 };
+    await using writer = (await earlier.loadClient()).createClient(options);
+    const kept = await storeMessages(writer);
+    if (level >= JOBS_LEVEL) await storeSchedule(writer);
+    const { queues } = await writer.listQueues();
+    const notes = await storeContents({ client: writer, url: cluster.url(1) }, level);
+    await writer.createQueue("work", { attributes: { visibilityTimeoutMs: 3_000 } });
+    await writer.close();
 
     // After SIGKILL, even opening the directory for recovery would change it.
     const follower = cluster.otherThan(await cluster.leader());
@@ -63,12 +68,15 @@ test.for(MIGRATED_RELEASES)(
     startWith(cluster, follower, program);
     await cluster.leader();
 
-    const load = await startLoad({ endpoints: cluster.endpoints }, [
-      { batchMin: 20, sendPauseMs: 150 },
-    ]);
+    const load = await startLoad(
+      { endpoints: cluster.endpoints },
+      [{ batchMin: 20, sendPauseMs: 150 }],
+      { queues: false },
+    );
     await load.waitForSends(100);
     await Promise.all(NODES.map((id) => cluster.kill(id)));
     for (const id of NODES) startWith(cluster, id, undefined);
+    await using client = createClient(options);
     // This call needs the current level. It is made before any node is ready, so it must wait for the migration.
     await client.createTopic("early");
     await expectLowestLevel(cluster);
@@ -84,7 +92,7 @@ test.for(MIGRATED_RELEASES)(
     await load.waitForSends(100);
     await expectCleanDrain(load);
 
-    await checkContents(client, notes, ["work", ...queues]);
+    await checkContents({ client, url: cluster.url(1) }, notes, ["work", ...queues]);
     if (level >= JOBS_LEVEL) await expectScheduleKept(client);
     await expectCurrentFeatures(client);
     // The messages and the receipt of `kept` stay in its old partition, which is in group 0 for the first releases.
@@ -122,8 +130,14 @@ test("a cluster with TLS and stored access keys serves no anonymous call during 
     timeoutMs: 60_000,
   });
   const orders = client.queue("orders");
-  const unwanted = await orders.send("unwanted");
-  const old = await orders.send("old");
+  const send = async (text: string): Promise<string> => {
+    const request = { queue: "orders", messages: [{ text }] };
+    const options = { ca: site.ca, accessKey };
+    const sent = await callWithRetries(endpoints[0] ?? "", "QueueService/Send", request, options);
+    return textAt(listAt(sent, "results")[0], "messageId");
+  };
+  const unwanted = await send("unwanted");
+  const old = await send("old");
 
   site.install();
   await site.stop(1);
@@ -135,19 +149,20 @@ test("a cluster with TLS and stored access keys serves no anonymous call during 
   await site.waitUntilReady(...NODES);
 
   // The right `send` now covers cancelling the key's own messages, but still not receiving them.
-  expect(await orders.cancel(unwanted.messageId)).toBe("cancelled");
+  expect(await orders.cancel(unwanted)).toBe("cancelled");
   await expect(orders.receive()).rejects.toMatchObject({ code: "ACCESS_DENIED" });
-  expect(await site.shell("kqueuey receive orders --json")).toContain(old.messageId);
+  expect(await site.shell("kqueuey receive orders --json")).toContain(old);
   // This backup reuses the repository of release 0.2.0.
   await site.shell("kqueuey backup backups/ --retain 48; kqueuey verify backups/");
 });
 
 /** Stores those contents of the format fixtures that a release of this level supports. */
-async function storeContents(client: ClusterClient, level: number): Promise<Notes> {
+async function storeContents(connection: Connection, level: number): Promise<Notes> {
+  const { client } = connection;
   // The recorded fixtures cover checkpoints, so this data stays in the log.
-  let notes = await populate(client, () => Promise.resolve());
+  let notes = await populate(connection, () => Promise.resolve());
   if (level >= PARTITIONS_LEVEL) {
-    notes = { heldInPartition: await populatePartitions(client), ...notes };
+    notes = { heldInPartition: await populatePartitions(connection), ...notes };
     await changePartitionsInLog(client);
   }
   if (level >= JOBS_LEVEL) {

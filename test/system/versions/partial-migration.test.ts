@@ -38,7 +38,7 @@ test.for([
       endpoints: survivors.map((id) => cluster.url(id)),
       timeoutMs: 60_000,
     });
-    await checkContents(client, notesOf(notes));
+    await checkContents({ client, url: cluster.url(1) }, notesOf(notes));
     await client.createQueue("new");
 
     // The member first returns with its old release. The others keep serving, and can even restart.
@@ -75,7 +75,7 @@ test("a cluster that runs the release of the lowest served level at an older lev
   await startWith(cluster, follower, undefined).waitForOutput(/migration\.finished/);
   const endpoints = [cluster.url(follower)];
   await using client = createClient({ endpoints, discover: false, timeoutMs: 60_000 });
-  await checkContents(client, notesOf(notes));
+  await checkContents({ client, url: cluster.url(follower) }, notesOf(notes));
   await expectFanOut(client, ["orders"]);
   await expectLowestLevel(cluster);
   await rollTo(cluster, undefined, () => expectLowestLevel(cluster));

@@ -103,7 +103,7 @@ export async function expectFanOut(client: ClusterClient, names: readonly string
   }
 }
 
-/** Expects that a failed message moves from `source` to `target` with its id, and that a move task returns it. */
+/** Expects that a failed message moves from `source` to `target` with its id, and that a redrive returns it. */
 async function expectDeadLetter(
   client: ClusterClient,
   source: string,
@@ -122,7 +122,7 @@ async function expectDeadLetter(
   );
   expect([dead.id, dead.text, dead.deadLetterSource]).toEqual([messageId, "fails", source]);
   await dead.release();
-  await client.startMoveTask(target);
+  await client.redrive(source);
   const returned = await queue.receive({ maxMessages: 10, waitMs: 20_000 });
   expect(returned.map(({ text }) => text)).toEqual(["fails"]);
   await queue.tombstone(returned);

@@ -9,6 +9,7 @@ import { edgesOf } from "../edges/edge-processes.ts";
 import type { Cluster } from "../harness/cluster.ts";
 import { run } from "../harness/commands.ts";
 import { startCluster } from "../harness/fixture.ts";
+import { startMoveTask } from "../harness/move-tasks.ts";
 import { callWithRetries } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
 import { expectCleanDrain, startLoad } from "../load/fixture.ts";
@@ -190,9 +191,9 @@ async function writeCheckpoints(
   earlier: BuiltRelease,
 ): Promise<void> {
   await client.createQueue("keyed");
-  await client.queue("keyed").send({ body: "once", deduplicationId: "key" });
+  await client.queue("keyed").send({ body: "once", key: "key" });
   await client.createQueue("moved");
-  await client.startMoveTask("keyed", { destination: "moved" });
+  await startMoveTask(cluster.url(1), "keyed", "moved");
   for (const url of cluster.endpoints) {
     await earlier.run(["backup", join(cluster.folder, "backup.kq"), "--endpoint", url]);
   }

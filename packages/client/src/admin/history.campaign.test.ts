@@ -80,7 +80,7 @@ test.for([1, 3])(
       reason: "dead_letter",
       record: { finished: { runMs: 1_000 }, job: { attempts: [{ error: "lease expired" }] } },
     });
-    await queue.retry(messageId);
+    await queue.redrive(messageId);
     await acknowledgeOne(queue);
     await queue.send({ body: "replaced", slot: "s" });
     await queue.cancel((await queue.send({ body: "unwanted", slot: "s" })).messageId);

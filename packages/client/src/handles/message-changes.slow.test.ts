@@ -29,7 +29,7 @@ test("an expired message is dead-lettered on the virtual clock and can be retrie
   expect(await textsIn(client, "q")).toEqual(["a"]);
   await kq.advance("5s");
   expect((await client.peekMessages("other")).messages).toMatchObject([{ lastError: "expired" }]);
-  expect(await queue.retry(messageId)).toBe("retried");
+  expect(await queue.redrive(messageId)).toBe("redriven");
   await kq.until(async () => (await textsIn(client, "q")).length === 1, "1m");
 });
 

@@ -292,7 +292,7 @@ test("close() waits until the other messages are resent after a FIFO queue rejec
   };
   const queue = client.queue("q.fifo");
   const rejected = queue.send({ body: "a", groupId: "g" }).catch((error: unknown) => error);
-  const sent = queue.send({ body: "b", groupId: "g", deduplicationId: "b" });
+  const sent = queue.send({ body: "b", groupId: "g", key: "b" });
   const closed = rejected.then(() => client.close());
   await cluster.advance(1_000);
   await closed;

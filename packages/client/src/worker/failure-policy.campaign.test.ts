@@ -10,7 +10,12 @@ const ignore = (): void => {};
 const HOUR_MS = 3_600_000;
 test.for<[string, WorkOptions, Error, number]>([
   ["the queue's policy by default", {}, new Error("x"), 2],
-  ["the worker's retry option", { retry: { first: 3 * HOUR_MS } }, new Error("x"), 3],
+  [
+    "the worker's retry option",
+    { retry: { initialMs: 3 * HOUR_MS, jitterPercent: 0 } },
+    new Error("x"),
+    3,
+  ],
   ["the worker's retryDelayMs", { retryDelayMs: () => 24 * HOUR_MS }, new Error("x"), 24],
   ["the delay of a RetryLater", {}, new RetryLater("x", { delayMs: 5 * HOUR_MS }), 5],
 ])("a failed message waits for %s", async ([, options, error, hours]) => {

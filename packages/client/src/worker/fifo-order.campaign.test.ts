@@ -215,7 +215,7 @@ test.each([1, 2, 3])(
         if (how === 3) await message.ack().catch(() => undefined);
       }
     };
-    const retry = { first: 10, max: 1_000 };
+    const retry = { initialMs: 10, maxMs: 1_000, jitterPercent: 0 };
     const options = { onError: () => undefined, retry, visibilityTimeoutMs: 5_000 };
     const workers = [1, 7].map((concurrency) =>
       accounts.work(handler, { ...options, concurrency }),

@@ -205,7 +205,7 @@ describe("Queue.work", () => {
         deliveries.push(message.receiveCount);
         throw new Error("never");
       },
-      { retry: { first: 100, factor: 10, max: 2_000 }, onError: () => {} },
+      { retry: { initialMs: 100, factor: 10, maxMs: 2_000, jitterPercent: 0 }, onError: () => {} },
     );
     for (const [ms, count] of [
       [99, 1],
@@ -221,7 +221,7 @@ describe("Queue.work", () => {
     }
     await worker.stop();
     const wrong: [object, string][] = [
-      [{ retry: { jitter: 2 } }, "retry.jitter"],
+      [{ retry: { jitterPercent: 200 } }, "retry.jitterPercent"],
       [{ retry: 5 }, "retry is 5"],
       [{ retry: {}, retryDelayMs: () => 0 }, "set only one"],
     ];

@@ -68,7 +68,7 @@ async function findDeadLetters(client: ClusterClient, expect: Expect): Promise<v
 async function sendInOrder(client: ClusterClient, expect: Expect): Promise<void> {
   const bodies = ["1", "2", "3"];
   const send = (groupId: string, body: string) =>
-    client.queue(FIFO).send({ body, groupId, deduplicationId: groupId + body });
+    client.queue(FIFO).send({ body, groupId, key: groupId + body });
   const first = client.queue(FIFO);
   expect("two handles of a queue are the same", first === client.queue(FIFO), true);
   for (const name of NAMES) await send(name, "0");
@@ -87,7 +87,7 @@ async function sendInOrder(client: ClusterClient, expect: Expect): Promise<void>
 }
 
 async function sendDuplicates(client: ClusterClient, expect: Expect): Promise<void> {
-  const message = { body: "once", groupId: "group", deduplicationId: "key" };
+  const message = { body: "once", groupId: "group", key: "key" };
   for (const isRepeat of [false, true]) {
     const sent = await Promise.all(NAMES.map((name) => client.queue(`${name}.fifo`).send(message)));
     for (const { duplicate } of sent) expect("a send is a duplicate", duplicate === true, isRepeat);

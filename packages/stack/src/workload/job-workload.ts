@@ -94,9 +94,9 @@ export class JobWorkload {
     return `${this.queue}: ${counts.join(", ")}`;
   }
 
-  /** Creates the queues, and starts the senders and workers unless they are turned off. */
-  async start({ senders = true, workers = true } = {}): Promise<void> {
-    await createQueues(this.#context, this.#operator);
+  /** Creates the queues, and starts the senders and workers. Each of these steps can be turned off. */
+  async start({ queues = true, senders = true, workers = true } = {}): Promise<void> {
+    if (queues) await createQueues(this.#context, this.#operator);
     this.#collecting = this.#collectUntilDrain();
     if (workers) this.startWorkers();
     if (senders) this.startSenders();

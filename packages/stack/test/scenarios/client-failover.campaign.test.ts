@@ -37,7 +37,7 @@ test("a batch handler that throws for 10 of 1,000 messages with one attempt dead
       { onError: () => undefined },
     );
     const reasons = async () => {
-      const { messages } = await client.peekMessages("rows", { state: "dead_letters", limit: 100 });
+      const { messages } = await client.peekMessages("rows", { state: "dead", limit: 100 });
       return messages.map(({ lastError }) => lastError).sort();
     };
     await scenario.until(

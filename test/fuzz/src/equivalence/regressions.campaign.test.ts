@@ -155,7 +155,7 @@ test.each([{ order: ["old", "new"] }, { order: ["new", "old"] }])(
         release("q", [body], { error: "failed" }),
       ]),
       step("retryAndReadSlots()", async (caller) => {
-        for (const label of order) await caller.queue("q").retry(caller.id(label));
+        for (const label of order) await caller.queue("q").redrive(caller.id(label));
         const { messages } = await caller.client.peekMessages("q", { state: "finished" });
         return messages
           .filter(({ finished }) => finished?.outcome === "cancelled")

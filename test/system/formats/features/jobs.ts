@@ -26,7 +26,7 @@ export const HISTORY: Feature = {
         { what: "the message to become a dead letter" },
       );
     await untilDead(1);
-    await client.startMoveTask(name, { deadLetters: true });
+    await client.redrive(name);
     await untilDead(2);
     await worker.stop();
     return [messageId];
@@ -42,7 +42,7 @@ export const HISTORY: Feature = {
     );
     assert.ok(messages.every(({ finished }) => finished?.worker !== undefined));
     assert.match(messages[0]?.job?.attempts.at(-1)?.stack ?? "", /printer\.js:1:1/);
-    assert.equal(await client.queue(name).retry(messageId), "retried");
+    assert.equal(await client.queue(name).redrive(messageId), "redriven");
     const [retried] = (await client.peekMessages(name)).messages;
     assert.deepEqual([retried?.id, retried?.job?.slot], [messageId, "s"]);
   },
@@ -196,8 +196,8 @@ export const UNIQUE_JOBS: Feature = {
     assert.equal(repeated.messageId, finishedId);
     assert.equal((await queue.send(uniqueJob("duplicate", "s"))).messageId, successorId);
     await assert.rejects(queue.runSchedule("July"), /occupied/);
-    await client.startMoveTask(name, { deadLetters: true });
-    await until(async () => (await client.listMoveTasks(`${name}.dead`))[0]?.skipped === 1, {
+    await client.redrive(name);
+    await until(async () => (await client.listRedrives(name))[0]?.skipped === 1, {
       what: "the redrive to skip the dead letter",
     });
     assert.deepEqual(textsOf(await drain(queue, 1)), ["successor"]);

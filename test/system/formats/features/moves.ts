@@ -1,6 +1,7 @@
 /** Defines the state of imports and move tasks that the fixtures hold from feature level 8. */
 import assert from "node:assert/strict";
 import type { ImportedMessage } from "@kqueuey/client";
+import { latestMoveTask, startMoveTask } from "../../harness/move-tasks.ts";
 import { until } from "../../harness/until.ts";
 import { drain, type Feature, textsOf } from "./feature.ts";
 
@@ -38,23 +39,26 @@ export const IMPORTS: Feature = {
 
 /** A move task that has moved one message, and has skipped another whose slot in the destination is occupied. */
 export const SKIPPED_MOVE: Feature = {
-  async write({ client, name }) {
+  async write({ client, url, name }) {
     const destination = `${name}-target`;
     await client.createQueue(name);
     await client.createQueue(destination);
     await client.queue(destination).send({ body: "occupant", slot: "a" });
     await client.queue(name).send({ body: "skipped", slot: "a" });
     await client.queue(name).send({ body: "moved", slot: "b" });
-    await client.startMoveTask(name, { destination });
-    await until(async () => (await client.listMoveTasks(name))[0]?.status === "completed", {
+    await startMoveTask(url, name, destination);
+    await until(async () => (await latestMoveTask(url, name)).status === "completed", {
       what: "the move task to complete",
     });
     return [];
   },
 
-  async check({ client, name }) {
-    const [task] = await client.listMoveTasks(name);
-    assert.deepEqual([task?.status, task?.moved, task?.skipped], ["completed", 1, 1]);
+  async check({ client, url, name }) {
+    assert.deepEqual(await latestMoveTask(url, name), {
+      status: "completed",
+      moved: 1,
+      skipped: 1,
+    });
     assert.deepEqual(textsOf(await drain(client.queue(name), 1)), ["skipped"]);
     const arrived = await drain(client.queue(`${name}-target`), 2);
     assert.deepEqual(textsOf(arrived), ["occupant", "moved"]);

@@ -106,8 +106,8 @@ export const SUBSCRIPTION_DEAD_LETTERS: Feature = {
     await client.createQueue(name, { attributes: { maximumMessageBytes: 1_024 } });
     await topic.publish(OVERSIZED);
     await client.setQueueAttributes(name, { maximumMessageBytes: 4_096, maxMessages: 1 });
-    await client.startMoveTask(failed);
-    await until(async () => (await client.listMoveTasks(failed))[0]?.moved === 1, {
+    await client.redrive(failed);
+    await until(async () => (await client.listRedrives(failed))[0]?.moved === 1, {
       what: "the redrive to fill the queue",
     });
     return [];
@@ -115,7 +115,7 @@ export const SUBSCRIPTION_DEAD_LETTERS: Feature = {
 
   async check({ client, name }) {
     assert.equal((await client.describeTopic(name)).counts?.deadLettered, 2);
-    const [task] = await client.listMoveTasks(`${name}-failed`);
+    const [task] = await client.listRedrives(`${name}-failed`);
     assert.deepEqual([task?.status, task?.moved], ["running", 1]);
     assert.deepEqual(textsOf(await drain(client.queue(name), 2)), ["missed", OVERSIZED]);
   },

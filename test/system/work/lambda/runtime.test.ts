@@ -24,7 +24,7 @@ describe.each([
       await queue.sendBatch(
         bodies.map((body, index) => ({
           body,
-          ...(isFifo && { groupId: index < 4 ? "a" : "b", deduplicationId: `${index}` }),
+          ...(isFifo && { groupId: index < 4 ? "a" : "b", key: `${index}` }),
         })),
       );
       await work([...ONE_PROCESS, ...deploy(language, folder, skip), `app.${kind}`], AWS_ENV);

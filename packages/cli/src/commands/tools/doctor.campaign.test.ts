@@ -120,7 +120,7 @@ test("doctor warns about dead letters and a blocked group, and notes a queue wit
   await client.queue("orders").receive({ waitMs: 0 });
   await client.queue("reports").send("a");
   const mail = client.queue("mail.fifo");
-  for (const id of ["a", "b"]) await mail.send({ body: id, groupId: "ada", deduplicationId: id });
+  for (const id of ["a", "b"]) await mail.send({ body: id, groupId: "ada", key: id });
   await mail.receive({ maxMessages: 1, visibilityTimeoutMs: 600_000 });
   expect((await t.run("doctor")).code).toBe(0);
 
@@ -142,7 +142,7 @@ test.each([
   const client = await t.client();
   await client.createQueue("mail.fifo", { attributes });
   const mail = client.queue("mail.fifo");
-  for (const id of ["a", "b"]) await mail.send({ body: id, groupId: "ada", deduplicationId: id });
+  for (const id of ["a", "b"]) await mail.send({ body: id, groupId: "ada", key: id });
   mail.work(() => undefined);
   await (await t.cluster()).advance("5m");
   expect((await client.describeQueue("mail.fifo")).available).toBe(1);

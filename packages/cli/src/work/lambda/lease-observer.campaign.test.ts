@@ -32,7 +32,7 @@ async function repeatsOf({
   const policy = hasPolicy && { retry: { initialMs: 5_000, jitterPercent: 0 } };
   await client.createQueue(queue.name, { attributes: { visibilityTimeoutMs: 60_000, ...policy } });
   await queue.sendBatch(
-    ["a", "b"].map((body) => ({ body, ...(isFifo && { groupId: "g", deduplicationId: body }) })),
+    ["a", "b"].map((body) => ({ body, ...(isFifo && { groupId: "g", key: body }) })),
   );
   const startedMs = timers.nowMs();
   const runs: string[] = [];

@@ -43,7 +43,7 @@ async function start(letters: string, name = "jobs", attributes: NewQueueAttribu
     });
   };
   const dead = async () => {
-    const { messages } = await client.peekMessages(name, { state: "dead_letters", limit: 100 });
+    const { messages } = await client.peekMessages(name, { state: "dead", limit: 100 });
     return messages
       .map(({ text }) => text)
       .sort()

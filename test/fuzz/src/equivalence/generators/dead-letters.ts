@@ -57,7 +57,7 @@ export function retryIntoSlot(order: readonly number[], sendsNewer: boolean): St
     await caller.sleepUntil(ROUND_MS);
     if (sendsNewer) ids.push((await queue.send({ body: "v3", ...options })).messageId);
     if (deployment.layout.hasPartitions) await client.setQueueAttributes(name, { partitions: 3 });
-    for (const at of order) assert.equal(await queue.retry(ids[at] ?? ""), "retried");
+    for (const at of order) assert.equal(await queue.redrive(ids[at] ?? ""), "redriven");
     const { messages } = await client.peekMessages(name, { state: "all" });
     assert.deepEqual(
       messages.map(({ id, groupId, job }) => [id, groupId, job?.slot, job?.priority]),
@@ -76,7 +76,7 @@ export function redriveOneSource(suffix: string): Step {
   return infallible(callText("redriveOneSource", suffix), async (caller) => {
     const { client } = caller;
     const [shared, ours, theirs] = [`shared${suffix}`, `ours${suffix}`, `theirs${suffix}`];
-    const textsIn = async (queue: string, state: "all" | "dead_letters") => {
+    const textsIn = async (queue: string, state: "all" | "dead") => {
       const texts = (await client.peekMessages(queue, { state })).messages.map(({ text }) => text);
       return suffix === "" ? texts.sort() : texts;
     };
@@ -88,7 +88,7 @@ export function redriveOneSource(suffix: string): Step {
       await client.queue(name).send({ body: `d${at}`, groupId: "g" });
       await failAll(caller, name);
     }
-    assert.deepEqual(await textsIn(ours, "dead_letters"), ["d1", "d3"]);
+    assert.deepEqual(await textsIn(ours, "dead"), ["d1", "d3"]);
     const [task] = await inOwnRound(
       caller,
       () => client.startMoveTask(ours, { deadLetters: true }),

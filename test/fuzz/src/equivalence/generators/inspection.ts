@@ -15,14 +15,7 @@ import { LIST_CLUSTER_WORKERS, LIST_WORKERS } from "./workers.ts";
 /** A replica has its first sample of statistics within this time after it has started. */
 const FIRST_SAMPLE_MS_MAX = 4 * ROUND_MS;
 
-const STATES: readonly PeekState[] = [
-  "next",
-  "ready",
-  "delayed",
-  "in_flight",
-  "all",
-  "dead_letters",
-];
+const STATES: readonly PeekState[] = ["next", "available", "delayed", "in_flight", "all", "dead"];
 
 /** The generators of the operations that change nothing. */
 export const INSPECTION_GENERATORS = {

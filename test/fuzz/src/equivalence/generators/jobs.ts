@@ -191,8 +191,8 @@ function completeBatch(
 function retry({ queue, label }: Target): Step {
   return step(
     callText("retry", queue, label),
-    (caller) => caller.queue(queue).retry(caller.id(label)),
-    (outcome) => outcome === "retried",
+    (caller) => caller.queue(queue).redrive(caller.id(label)),
+    (outcome) => outcome === "redriven",
   );
 }
 

@@ -37,7 +37,7 @@ async function receiveAroundLimits(caller: Caller, name: string, count: number) 
       groups.map((groupId) => ({
         body,
         groupId,
-        ...(fifo && { deduplicationId: body + groupId }),
+        ...(fifo && { key: body + groupId }),
       })),
     );
   const work = async (): Promise<string[]> => {

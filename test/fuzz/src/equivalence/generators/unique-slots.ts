@@ -57,7 +57,7 @@ const REDRIVE = scenario("uniqueRedrive", async (caller) => {
   await failAll(caller, NAME);
   await queue.send({ body: "kept", ...UNIQUE });
   await repartition(caller);
-  assert.notEqual(await queue.retry(messageId).catch(() => "refused"), "retried");
+  assert.notEqual(await queue.redrive(messageId).catch(() => "refused"), "redriven");
   const [task] = await inOwnRound(
     caller,
     () => client.startMoveTask(NAME, { deadLetters: true }),
@@ -67,7 +67,7 @@ const REDRIVE = scenario("uniqueRedrive", async (caller) => {
   assert.deepEqual(await textsIn(caller, NAME), ["kept", "returns"]);
   assert.deepEqual(await textsIn(caller, dead), ["collides"]);
   await queue.cancel({ slot: "s" });
-  assert.equal(await queue.retry(messageId), "retried");
+  assert.equal(await queue.redrive(messageId), "redriven");
   assert.equal((await queue.send({ body: "dropped", ...UNIQUE })).messageId, messageId);
 });
 
