@@ -20,7 +20,7 @@ export const OVERLOADS = [
     title: (run: Run): string => `${run.scaled(CALLS).toLocaleString("en-US")} \`call\`s at once`,
     sample: sampleCalls,
   },
-  { name: "sends", title: (): string => "Sends at five times capacity", sample: sampleSends },
+  { name: "sends", title: (): string => "Sends above capacity", sample: sampleSends },
 ] as const;
 
 /** Measures each selected kind of overload on every system. */

@@ -70,11 +70,11 @@ drainNotice: 5s
 # Must exceed KQUEUEY_DRAIN_TIMEOUT_MS, which the chart sets to 25s.
 terminationGracePeriodSeconds: 30
 
-# With `preferred`, the default, pods share a machine if no other has room. With `required`, they are spread evenly over
-# the eligible machines, and a pod stays pending if that is impossible, as when local volumes tie two pods to one
-# machine. If this is unset, a release that was installed with `required`, the default of 1.2.0, keeps it unless an
-# upgrade finds two pods on one machine. A release of 1.2.0 also loses it when it is uninstalled and installed again.
-# Otherwise a reinstallation uses the value of the first installation, so set this explicitly if you have changed it.
+# With `preferred`, the default, pods can share a machine if the other machines have no room or have a
+# `PreferNoSchedule` taint. With `required`, they are spread evenly over the eligible machines, and a pod stays pending
+# if that is impossible, as when local volumes tie two pods to one machine. If this is unset, a release that was
+# installed with `required` keeps it unless an upgrade finds two pods on one machine. A reinstallation uses the value
+# that you chose for the first installation, so set this explicitly if you have changed it since.
 hostSpread: ""
 # Spreads the pods where possible, so that the loss of one zone or machine does not cause a quorum loss.
 topologyKeys: [topology.kubernetes.io/zone, kubernetes.io/hostname]
