@@ -68,6 +68,7 @@ import { checkEndpoints, streamUrls } from "./connections/endpoint.ts";
 import { Pool } from "./connections/pool.ts";
 import { processIdentityOf } from "./connections/process-identity.ts";
 import { simulatedProcessOf } from "./connections/simulated-process.ts";
+import { countsInterruptions } from "./connections/supported-nodes.ts";
 import { transportTrusting, webSocketTransport } from "./connections/websocket-transport.ts";
 import { HandleCache } from "./handles/handle-cache.ts";
 import { RenewalThread } from "./leases/renewal-thread.ts";
@@ -254,10 +255,9 @@ class PooledClient implements ClusterClient {
       admin: this.#admin,
       workers: new Set(),
       cluster: this.#pool,
-      featureLevel: () => this.#pool.featureLevel,
+      countsInterruptions: () => countsInterruptions(this.#pool.featureLevel),
       // A worker reads the attributes before it dead-letters a job, which must not wait behind sends.
       describe: (queue) => this.#admin.describeAttributes(queue, {}, { hasPermit: true }),
-      send: (queue, message) => this.queue(queue).send(message),
     };
   }
 

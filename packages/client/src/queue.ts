@@ -119,10 +119,9 @@ export interface QueueDeps {
   readonly tracing: Tracing | undefined;
   /** The workers that have not stopped yet. */
   readonly workers: Set<QueueWorker>;
-  /** Returns the feature level that all nodes of the cluster support. */
-  featureLevel(): number;
+  /** Whether the cluster counts the interruptions of a job. */
+  countsInterruptions(): boolean;
   describe(queue: string): Promise<Pick<QueueDescription, "attributes">>;
-  send(queue: string, message: NewMessage): Promise<unknown>;
 }
 
 /** Prepares received messages, for example by validating them, before the application sees them. */
@@ -179,7 +178,6 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
       queue: name,
       receipts: this.#receipts,
       timers,
-      featureLevel: others.featureLevel,
       sharedCalls: () => renewalThread?.calls,
     };
     this.#receiver = new Receiver(context, rpc, ids, reporter);
@@ -194,7 +192,7 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
       isFifo,
       random,
       tracing,
-      featureLevel: others.featureLevel,
+      countsInterruptions: others.countsInterruptions,
       pacing: () => this.#receiver.pacing,
       describe: () => others.describe(name),
       clientLoad: rpc,
@@ -269,7 +267,7 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
   ): Promise<ReceiptOutcome[]> {
     const options = checkOptions("extend", given, EXTEND_RULES);
     const visibilityTimeoutMs = checkLease(leaseMs);
-    const args = extendArguments(visibilityTimeoutMs, options, this.#deps.featureLevel());
+    const args = extendArguments(visibilityTimeoutMs, options);
     const sentMs = this.#deps.timers.nowMs();
     const outcomes = await this.#receipts.all("extend", refsOf(receipts), args, options);
     notifyEffective(receipts, outcomes, (message) => message.extended(visibilityTimeoutMs, sentMs));

@@ -4,20 +4,24 @@ import {
   beginFrame,
   decodeFrame,
   FRAME_KIND,
+  type StreamWelcome,
   StreamWelcomeSchema,
   WireWriter,
 } from "@kqueuey/contract";
 import type { Transport } from "../src/api/transport.ts";
 
-/** Wraps a transport so that the nodes report a lower feature level than they have. */
-export function atFeatureLevel(transport: Transport, featureLevel: number): Transport {
+/** Wraps a transport so that the nodes report a lower feature level or protocol version than they have. */
+export function withWelcome(
+  transport: Transport,
+  changes: Partial<Pick<StreamWelcome, "featureLevel" | "protocolVersion">>,
+): Transport {
   const writer = new WireWriter();
-  const withLevel = (bytes: Uint8Array): Uint8Array => {
+  const rewrite = (bytes: Uint8Array): Uint8Array => {
     const { kind, requestId, payloadStart } = decodeFrame(bytes);
     if (kind !== FRAME_KIND.welcome) return bytes;
     const welcome = fromBinary(StreamWelcomeSchema, bytes.subarray(payloadStart));
     beginFrame(writer, { requestId, kind });
-    const older = create(StreamWelcomeSchema, { ...welcome, featureLevel });
+    const older = create(StreamWelcomeSchema, { ...welcome, ...changes });
     writer.raw(toBinary(StreamWelcomeSchema, older));
     return writer.take();
   };
@@ -30,7 +34,7 @@ export function atFeatureLevel(transport: Transport, featureLevel: number): Tran
         opened: () => events.opened(),
         ponged: () => events.ponged(),
         closed: (reason) => events.closed(reason),
-        received: (bytes) => events.received(withLevel(bytes)),
+        received: (bytes) => events.received(rewrite(bytes)),
       }),
   };
 }

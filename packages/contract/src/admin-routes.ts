@@ -1,7 +1,7 @@
 /**
  * The HTTP route that corresponds to each method of `AdminService`. Nodes forward administration requests to each other
- * in this form, and nodes of releases 0.1.0 and 0.2.0 accept no other. The service and the client's fallback both use
- * this table, so a method and its route cannot differ in behaviour, authorization or audit records.
+ * in this form. The service uses this table too, so a method and its route cannot differ in behaviour, authorization or
+ * audit records.
  */
 import { fromJsonString, type MessageShape } from "@bufbuild/protobuf";
 import { errorFromText } from "./error-reasons.ts";

@@ -6,8 +6,8 @@
 /** The protocol version that this code implements. */
 export const PROTOCOL_VERSION = 24;
 
-/** The oldest protocol version that this code still supports. */
-export const PROTOCOL_VERSION_MIN = 1;
+/** The oldest protocol version that this code still supports, which is that of the previous release. */
+export const PROTOCOL_VERSION_MIN = 23;
 
 /** One protocol version: what it added, and a hash of its schemas. */
 export interface ProtocolVersion {

@@ -22,8 +22,6 @@ import type {
 } from "../api/queue-types.ts";
 import type { ClusterStatus } from "../api/status-types.ts";
 import type { CallOptions } from "../api/types.ts";
-import { offers, UPGRADE_ADVICE } from "../compatibility/feature-levels.ts";
-import { type Requirement, requires } from "../compatibility/requirements.ts";
 import { type CallOverrides, type ProtobufMethod, protobufCall } from "../rpc/protobuf-call.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
@@ -51,14 +49,12 @@ export class Admin {
       tags: { ...options.tags },
       requestId: this.#ids.next(),
     };
-    const requirement = requirementOf(request.attributes);
-    const result = this.exchange("createQueue", request, options, { requirement });
+    const result = this.exchange("createQueue", request, options, overridesOf(request.attributes));
     const { created } = await result.catch((error: unknown) => {
       throw KQueueyError.is(error) && error.code === "QUEUE_EXISTS"
         ? queueExistsError(queue, error)
         : withScopeAdvice(error, queue, SCOPE_ADVICE);
     });
-    await this.#confirmPartitions(queue, options.attributes?.partitions, options);
     return { created };
   }
 
@@ -115,15 +111,12 @@ export class Admin {
 
   async listQueues(options: ListQueuesOptions): Promise<QueuePage> {
     const { prefix = "", after = "", limit = 0, manageable = false, retentionMs } = options;
-    const requirement =
-      retentionMs === undefined
-        ? undefined
-        : requires("retentionOff", "listing queues by retention");
+    const newFeature = retentionMs === undefined ? undefined : "listing queues by retention";
     const { queues, nextAfter } = await this.exchange(
       "listQueues",
       { prefix, after, limit, manageable, retentionMs },
       options,
-      { requirement },
+      { newFeature },
     );
     return { queues, nextAfter };
   }
@@ -139,25 +132,14 @@ export class Admin {
       removeDeadLetter: changes.deadLetter === null,
       requestId: this.#ids.next(),
     };
-    const requirement = requirementOf(request.attributes);
-    await this.exchange("setQueueAttributes", request, options, { requirement }).catch(
-      (error: unknown) => {
-        throw withScopeAdvice(error, queue, SCOPE_ADVICE);
-      },
-    );
-    await this.#confirmPartitions(queue, changes.partitions, options);
-  }
-
-  /** Throws UNSUPPORTED if the call went to a server of an earlier release, which ignores the attribute. */
-  async #confirmPartitions(
-    queue: string,
-    count: number | undefined,
-    options: CallOptions,
-  ): Promise<void> {
-    if ((count ?? 1) === 1 || offers(this.#rpc.featureLevel, "partitions")) return;
-    if ((await this.describeQueue(queue, options)).partitions !== undefined) return;
-    const text = `queue ${queue} has all given attributes except partitions, which the server does not support: ${UPGRADE_ADVICE}`;
-    throw new KQueueyError("UNSUPPORTED", text, { details: { attribute: "partitions" } });
+    await this.exchange(
+      "setQueueAttributes",
+      request,
+      options,
+      overridesOf(request.attributes),
+    ).catch((error: unknown) => {
+      throw withScopeAdvice(error, queue, SCOPE_ADVICE);
+    });
   }
 
   async deleteQueue(queue: string, options: CallOptions): Promise<void> {
@@ -185,14 +167,6 @@ export class Admin {
       "startMoveTask",
       { queue, source, destination, messagesPerSecond, requestId: this.#ids.next() },
       options,
-      source === undefined
-        ? {}
-        : {
-            requirement: requires(
-              "redriveBySource",
-              `redriving only the dead letters of queue ${source}`,
-            ),
-          },
     );
     return { taskId };
   }
@@ -265,15 +239,8 @@ export class Admin {
   }
 }
 
-function requirementOf(
-  attributes: RpcRequestInit<"createQueue">["attributes"],
-): Requirement | undefined {
-  if (attributes?.retentionMs === 0) return requires("retentionOff", "turning the retention off");
-  if (attributes?.jobs === undefined) return undefined;
-  const { attempts = 0, historyMs = 0 } = attributes.jobs;
-  if (attempts > 0) return requires("attempts", "the attribute attempts");
-  if (historyMs > 0) return requires("history", "the attribute historyMs");
-  return requires("jobControl", "the job control attributes of a queue");
+function overridesOf(attributes: RpcRequestInit<"createQueue">["attributes"]): CallOverrides {
+  return attributes?.retentionMs === 0 ? { newFeature: "turning the retention off" } : {};
 }
 
 /** Adds advice for users of this client to the server's QUEUE_EXISTS error. */

@@ -8,11 +8,9 @@ import {
 } from "@kqueuey/contract";
 import type { MoveTask, RedriveOptions } from "../api/move-task-types.ts";
 import type { CallOptions } from "../api/types.ts";
-import { requires } from "../compatibility/requirements.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { Admin } from "./admin.ts";
 
-const PAGE_SIZE = 1_000;
 const LISTED_REDRIVES_MAX = 10;
 
 /** Implements `ClusterClient.redrive`. */
@@ -92,14 +90,7 @@ export async function redriveDeadLetters(
   options: RedriveOptions,
 ): Promise<{ readonly taskId: string; readonly queue: string }> {
   const queue = await deadLetterQueueOf(admin, source, options);
-  const { taskId } = await admin
-    .startMoveTask(queue, options, source)
-    .catch(async (error: unknown) => {
-      // An earlier server cannot select messages, which matters only in a shared dead-letter queue.
-      const isTooOld = KQueueyError.is(error) && error.code === "UNSUPPORTED";
-      if (!isTooOld || (await isShared(admin, { queue, source }, options))) throw error;
-      return admin.startMoveTask(queue, options);
-    });
+  const { taskId } = await admin.startMoveTask(queue, options, source);
   return { taskId, queue };
 }
 
@@ -122,7 +113,6 @@ export async function purgeDeadLetters(
     return { deleted: count };
   }
   // Any other queue may also hold live messages and the dead letters of other queues.
-  const requirement = requires("jobControl", "purgeDeadLetters");
   const query = { queue, state: "all", limit: RELAXED_LIMITS.peekMessages.max, bodyBytes: 0 };
   let deleted = 0;
   let after = 0n;
@@ -135,7 +125,7 @@ export async function purgeDeadLetters(
         // A cancellation on the source queue would also delete a message that has just been redriven.
         const target = { case: "messageId", value: messageId } as const;
         const request = { queue, target, sequence, requestId: ids.next() };
-        return admin.exchange("cancelMessage", request, options, { requirement });
+        return admin.exchange("cancelMessage", request, options);
       });
     const responses = await Promise.all(cancellations);
     deleted += responses.filter(({ outcome }) => outcome === "cancelled").length;
@@ -168,20 +158,4 @@ async function findDeadLetterQueue(
   const managed = managedQueueNameOf(source);
   const { queues } = await admin.listQueues({ ...options, prefix: managed, limit: 1 });
   return queues.find((name) => name === managed);
-}
-
-async function isShared(
-  admin: Admin,
-  { queue, source }: { readonly queue: string; readonly source: string },
-  options: CallOptions,
-): Promise<boolean> {
-  for (let offset = 0; ; offset += PAGE_SIZE) {
-    const { queues } = await admin.exchange(
-      "listQueueFigures",
-      { offset, limit: PAGE_SIZE },
-      options,
-    );
-    if (queues.some((each) => each.deadLetterQueue === queue && each.queue !== source)) return true;
-    if (queues.length < PAGE_SIZE) return false;
-  }
 }

@@ -21,7 +21,6 @@ import type {
 } from "../api/inspect-types.ts";
 import type { CallOptions } from "../api/types.ts";
 import type { ListWorkersOptions, WorkerList } from "../api/worker-list-types.ts";
-import { requires } from "../compatibility/requirements.ts";
 import {
   CALL_RULES,
   checkMessageId,
@@ -99,11 +98,6 @@ export class Inspector {
     const { search = "", after = 0, limit = 0, bodyBytes, cursor } = options;
     const sinceMs = options.sinceMs === undefined ? undefined : BigInt(options.sinceMs);
     const state = options.state ?? (search === "" ? "next" : "all");
-    const feature = search === "" ? "the history of finished messages" : "searching messages";
-    const requirement =
-      cursor === undefined
-        ? requires("history", feature)
-        : requires("activity", "following a history");
     const response = await this.#admin.exchange(
       "peekMessages",
       {
@@ -117,7 +111,6 @@ export class Inspector {
         sinceMs,
       },
       options,
-      state === "finished" || search !== "" ? { requirement } : {},
     );
     const { nextAfter, follow, partlySearched } = response;
     return {
@@ -145,7 +138,6 @@ export class Inspector {
       "findMessages",
       { text, by, queues, sinceMs: BigInt(sinceMs), untilMs: BigInt(untilMs), cursor },
       options,
-      { requirement: requires("findMessages", "the search across queues") },
     );
     return {
       matches: response.matches.flatMap(({ queue, state, holder, message }) =>
@@ -216,19 +208,17 @@ export class Inspector {
     if (queue === "*") return this.#listClusterWorkers(given);
     const options = checkOptions("listWorkers", given, CALL_RULES);
     const request = { queue: checkQueueName(queue) };
-    const overrides = { requirement: requires("activity", "listWorkers") };
-    const response = await this.#admin.exchange("listWorkers", request, options, overrides);
+    const response = await this.#admin.exchange("listWorkers", request, options);
     const { work, hasMore } = response;
-    const workers = response.workers.map((worker) => listedWorkerOf(worker, work !== undefined));
+    const workers = response.workers.map(listedWorkerOf);
     return { workers, hasMore, ...(work && { work: queueWorkOf(work) }) };
   }
 
   async #listClusterWorkers(given: ListWorkersOptions): Promise<WorkerList> {
     const options = checkOptions("listWorkers", given, WORKERS);
     const request = { after: options.after ?? "" };
-    const overrides = { requirement: requires("listClusterWorkers") };
-    const response = await this.#admin.exchange("listClusterWorkers", request, options, overrides);
-    const workers = response.workers.map((worker) => listedWorkerOf(worker, true));
+    const response = await this.#admin.exchange("listClusterWorkers", request, options);
+    const workers = response.workers.map(listedWorkerOf);
     const { nextAfter, isIncomplete } = response;
     return { workers, nextAfter, hasMore: isIncomplete || nextAfter !== undefined };
   }
@@ -237,7 +227,7 @@ export class Inspector {
     const options = checkOptions("queueHistory", given, HISTORY);
     const queue = options.queue === undefined ? "" : checkQueueName(options.queue);
     // Every replica keeps the history, so the call is not routed to the leader of the queue.
-    const overrides = { queue: "", requirement: requires("jobControl", "queueHistory") };
+    const overrides = { queue: "" };
     const { samples } = await this.#admin.exchange(
       "getQueueHistory",
       { queue },

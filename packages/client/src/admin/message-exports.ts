@@ -2,7 +2,6 @@
 import { fromDelayFields, RELAXED_LIMITS, type RpcResponse } from "@kqueuey/contract";
 import type { CallOptions } from "../api/call-options.ts";
 import type { ExportedMessage, ExportedPage, ExportOptions } from "../api/export-types.ts";
-import { requires } from "../compatibility/requirements.ts";
 import {
   CALL_RULES,
   checkOptions,
@@ -20,7 +19,6 @@ const EXPORT: RulesOf<ExportOptions> = {
   after: isString,
   limit: integerInRange(RELAXED_LIMITS.batchEntries),
 };
-const OVERRIDES = { requirement: requires("exports", "moving messages out of a queue") };
 
 /** Implements the client's `exportMessages`. */
 export async function exportMessages(
@@ -35,7 +33,6 @@ export async function exportMessages(
     "exportMessages",
     request,
     options,
-    OVERRIDES,
   );
   return { messages: messages.map(exportedOf), nextAfter, isPaused };
 }
@@ -50,12 +47,7 @@ export async function removeMessages(
   const options = checkOptions("removeMessages", given, CALL_RULES);
   if (!Array.isArray(handles) || handles.some((each) => typeof each !== "string"))
     throw invalidValue("handles", handles, "an array of the handles of exported messages");
-  await admin.exchange(
-    "removeMessages",
-    { queue: checkQueueName(name), handles },
-    options,
-    OVERRIDES,
-  );
+  await admin.exchange("removeMessages", { queue: checkQueueName(name), handles }, options);
 }
 
 /** Implements the client's `lockExport`. */
@@ -69,8 +61,7 @@ export async function lockExport(
   for (const [field, value] of Object.entries(change))
     if (typeof value !== "string") throw invalidValue(field, value, "a string");
   const request = { queue: checkQueueName(name), ...change };
-  const requirement = requires("imports", "locking the source of a move");
-  return (await admin.exchange("lockExport", request, options, { requirement })).token;
+  return (await admin.exchange("lockExport", request, options)).token;
 }
 
 function exportedOf({

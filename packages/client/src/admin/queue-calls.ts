@@ -3,7 +3,6 @@
 import type { RpcRequestInit, RpcResponse } from "@kqueuey/contract";
 import type { Timers } from "../api/transport.ts";
 import type { CallOptions } from "../api/types.ts";
-import { type Requirement, requires } from "../compatibility/requirements.ts";
 import type { ProtobufMethod } from "../rpc/protobuf-call.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { Admin } from "./admin.ts";
@@ -31,8 +30,7 @@ export class QueueCalls {
     method: M,
     request: RpcRequestInit<M>,
     options: CallOptions,
-    requirement: Requirement = requires("jobControl", method),
   ): Promise<RpcResponse<M>> {
-    return this.#admin.exchange(method, request, options, { requirement });
+    return this.#admin.exchange(method, request, options);
   }
 }

@@ -8,13 +8,13 @@ import type {
   RunningJob,
 } from "../api/worker-list-types.ts";
 
-/** Converts a worker. Below feature level 9 it has no details, and their zeros must not be mistaken for counts. */
-export function listedWorkerOf(
-  { $typeName, $unknown, ...worker }: proto.QueueWorker,
-  hasDetails: boolean,
-): ListedWorker {
+/** Converts a worker. */
+export function listedWorkerOf({
+  $typeName,
+  $unknown,
+  ...worker
+}: proto.QueueWorker): ListedWorker {
   const lastSeenAgoMs = Number(worker.lastSeenAgoMs);
-  if (!hasDetails) return { name: worker.name, lastSeenAgoMs, isBusy: worker.isBusy };
   const oldestJob = worker.oldestJob && runningJobOf(worker.oldestJob);
   return { ...worker, lastSeenAgoMs, startedAgoMs: numberOf(worker.startedAgoMs), oldestJob };
 }

@@ -199,7 +199,7 @@ export interface PlacementPlan {
   readonly later?: readonly PlacementStep[];
   /**
    * How many queues each node leads. Each partition that takes new messages counts as one queue, and topics and managed
-   * dead-letter queues are not counted. An older server reports no nodes.
+   * dead-letter queues are not counted.
    */
   readonly leaders?: readonly { readonly node: number; readonly queues: number }[];
 }

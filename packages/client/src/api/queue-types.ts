@@ -90,7 +90,7 @@ export interface QueuePartition {
 
 /** Options of {@link ClusterClient.listQueues}. */
 export interface ListQueuesOptions extends CallOptions {
-  /** Lists only the queues that the access key manages. Nodes before 1.1.0 list all that it can see. */
+  /** Lists only the queues that the access key manages. */
   readonly manageable?: boolean | undefined;
   /** Lists only the queues that have this retention period. The value 0 selects those whose retention is off. */
   readonly retentionMs?: number | undefined;

@@ -3,7 +3,7 @@
 /** The members and the leader of a cluster, from {@link ClusterClient.clusterStatus}. */
 export interface ClusterStatus {
   readonly clusterId: string;
-  /** A random value that distinguishes this cluster from others with the same id. Older servers report none. */
+  /** A random value that distinguishes this cluster from others with the same id. */
   readonly identity?: string;
   /** The node id of the leader, or `undefined` while there is none. */
   readonly leader: number | undefined;
@@ -14,9 +14,9 @@ export interface ClusterStatus {
   readonly pausedQueues: readonly string[];
   /** Set if the caller's access key has the right `inspect` and no right to change anything. */
   readonly inspectsOnly?: boolean;
-  /** How many more nodes may fail now without making any queue unavailable. Older servers do not report it. */
+  /** How many more nodes may fail now without making any queue unavailable. */
   readonly failuresTolerated?: number;
-  /** The Raft groups, ordered by id. Every cluster has group 0. Older servers report none. */
+  /** The Raft groups, ordered by id. Every cluster has group 0. */
   readonly groups?: readonly GroupStatus[];
 }
 

@@ -181,7 +181,7 @@ export interface TopicDescription extends TopicSummary {
 
 /** Options of {@link ClusterClient.listTopics}. */
 export interface ListTopicsOptions extends CallOptions {
-  /** Lists only the topics that the access key manages. Nodes before 1.1.0 list all that it can see. */
+  /** Lists only the topics that the access key manages. */
   readonly manageable?: boolean | undefined;
   /** Lists only the topics whose names start with this prefix. */
   readonly prefix?: string | undefined;

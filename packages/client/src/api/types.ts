@@ -131,7 +131,7 @@ export interface Message<Data = unknown> {
   readonly attempt?: number;
   /** @deprecated Use `attempt`. @hidden */
   readonly receiveCount: number;
-  /** Whether the queue's attempts are used up if this one fails. Older servers do not report it. */
+  /** Whether the queue's attempts are used up if this one fails. */
   readonly isLastAttempt?: boolean | undefined;
   /**
    * Why the previous attempt to process the message failed, in up to 256 bytes. The text is kept when the message is

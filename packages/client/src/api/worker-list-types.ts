@@ -7,7 +7,7 @@ export interface WorkerList {
   readonly workers: readonly ListedWorker[];
   /** Whether the queue is known to have further workers, such as those that have been busy since before a failover. */
   readonly hasMore: boolean;
-  /** Absent below feature level 9, and in the list of all queues. */
+  /** Absent in the list of all queues. */
   readonly work?: QueueWork;
   /** Set if the list of all queues has another page. */
   readonly nextAfter?: string | undefined;
@@ -19,7 +19,7 @@ export interface ListWorkersOptions extends CallOptions {
   readonly after?: string | undefined;
 }
 
-/** A worker. The optional properties need feature level 9. */
+/** A worker. */
 export interface ListedWorker {
   /** `host:pid` for this client, and otherwise the worker's access key and address. */
   readonly name: string;

@@ -1,4 +1,4 @@
-/** Tests the admin client's retries, its fallback for older releases, and the addresses that it trusts. */
+/** Tests the admin client's retries, and the addresses that it trusts. */
 import { CLUSTER_HEADER, KQueueyError } from "@kqueuey/contract";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import type { ClusterAdmin } from "../api/admin-types.ts";
@@ -8,11 +8,9 @@ beforeEach(() => void vi.useFakeTimers());
 afterEach(() => void vi.useRealTimers());
 
 interface Stubs {
-  /** Responds to a request such as "proxy RemoveMember" or "leader /members". */
+  /** Responds to a request such as "proxy RemoveMember" or "leader /backup". */
   respond(request: string): Response;
   readonly endpoint?: string;
-  /** The leader's version. */
-  readonly version?: string;
   /** The identity that the leader's advertised address reports. */
   readonly identity?: string;
   /** Whether the endpoint is down, given the number of requests so far. */
@@ -21,8 +19,8 @@ interface Stubs {
 
 /** Runs a call against stub nodes. Returns its result or error, and the requests that carried the access key. */
 async function run(call: (admin: ClusterAdmin) => Promise<unknown>, stubs: Stubs) {
-  const { endpoint = "http://proxy", version = "0.3.0", identity } = stubs;
-  const nodes = [{ id: 1, clientUrl: "http://leader", healthy: true, version }];
+  const { endpoint = "http://proxy", identity } = stubs;
+  const nodes = [{ id: 1, clientUrl: "http://leader", healthy: true }];
   const requests: string[] = [];
   const admin = adminClientOn({
     endpoints: [endpoint],
@@ -35,7 +33,7 @@ async function run(call: (admin: ClusterAdmin) => Promise<unknown>, stubs: Stubs
       if (headers["authorization"] === undefined)
         return new Response("", { headers: identity ? { [CLUSTER_HEADER]: identity } : {} });
       if (pathname.endsWith("/Status"))
-        return Response.json({ leader: 1, nodes, identity: "prod" });
+        return Response.json({ leader: 1, nodes, identity: "prod", level: 8 });
       expect(headers[CLUSTER_HEADER]).toBe("prod");
       const request = `${hostname} ${pathname.replace("/kqueuey.v1.AdminService/", "")}`;
       requests.push(request);
@@ -121,36 +119,18 @@ test("a removal that stops the only endpoint is completed on another member", as
   expect(requests).toEqual(["proxy RemoveMember", "leader RemoveMember"]);
 });
 
-/** An endpoint and a leader of an older release. */
-const OLDER: Stubs = {
-  version: "0.1.0",
-  respond(request) {
-    if (!request.includes("/")) return failure("unimplemented", 404);
-    if (request === "proxy /members") return failure("UNAVAILABLE", 421);
-    return Response.json({ isLeader: request.startsWith("leader"), count: 3, level: 2 });
-  },
-};
-
-test("a call to an older release uses the HTTP route, on the leader if necessary", async () => {
-  expect(await run((admin) => admin.upgradeCluster(), OLDER)).toEqual({
-    outcome: { level: 2 },
-    requests: ["proxy UpgradeCluster", "proxy /members", "leader /members"],
-  });
-  expect(await run((admin) => admin.listLostMessages(), OLDER)).toEqual({
-    outcome: { count: 3, messages: [] },
-    requests: ["proxy ListLostMessages", "proxy /lostz", "leader /lostz"],
-  });
-});
-
 test.each([
-  ["does not use https", { endpoint: "https://proxy" }],
+  ["does not use https", { endpoint: "https://proxy", identity: "prod" }],
   ["leads to another cluster", { identity: "staging" }],
-  ["leads to another cluster", { version: "0.3.0" }],
-])("the access key is not sent to an advertised address that %s", async (why, changes) => {
-  const upgrade = await run((admin) => admin.upgradeCluster(), { ...OLDER, ...changes });
-  expect(upgrade.outcome).toMatchObject({ message: expect.stringContaining(why) });
-  expect(upgrade.requests).not.toContain("leader /members");
-  const backup = await run((admin) => admin.openBackup(), { ...OLDER, ...changes });
+  ["reports no identity", {}],
+])("the access key is not sent to an advertised address that %s", async (_, changes) => {
+  const stubs = { ...inTurn(failure("OUTCOME_UNKNOWN")), isDown: Boolean, ...changes };
+  const upgrade = await run((admin) => admin.upgradeCluster(), stubs);
+  expect(upgrade).toMatchObject({
+    outcome: { code: "OUTCOME_UNKNOWN" },
+    requests: ["proxy UpgradeCluster"],
+  });
+  const backup = await run((admin) => admin.openBackup(), { ...inTurn(), ...changes });
   expect(backup.requests).toEqual(["proxy /backup"]);
 });
 
@@ -165,9 +145,11 @@ test.each<Row>([
   });
 });
 
-test("an expiring key is not requested from a cluster whose nodes might ignore the expiry", async () => {
-  const options = { allow: ["send"], expiresInMs: 1_000 };
-  expect(await run((admin) => admin.createKey("shop", options), inTurn())).toMatchObject({
+test.each<Row>([
+  ["an expiry", (admin) => admin.createKey("shop", { allow: ["send"], expiresInMs: 1_000 })],
+  ["new limits", (admin) => admin.updateKey("shop", { allow: ["send"], limits: { queues: 1 } })],
+])("a cluster whose nodes might ignore %s of a key is not sent the call", async (_, call) => {
+  expect(await run(call, inTurn())).toMatchObject({
     outcome: { code: "UNSUPPORTED" },
     requests: [],
   });

@@ -24,7 +24,7 @@ import type {
   PlacementStep,
 } from "../api/admin-types.ts";
 import type { CallOptions } from "../api/call-options.ts";
-import { featureLevelError, offers } from "../compatibility/feature-levels.ts";
+import { unservedLevelReason } from "../connections/supported-nodes.ts";
 import { rejectUnknownOptions } from "../validation/unknown-options.ts";
 import { attemptCall } from "./admin-attempt.ts";
 import { AdminRetries, type Effect, type RetryOptions } from "./admin-retries.ts";
@@ -118,6 +118,26 @@ class Caller {
     return this.retries.run(effect, options, this.prepare(name, fields));
   }
 
+  /**
+   * Like `call`. This client also reaches clusters that still need an upgrade, and their nodes may ignore an expiry or
+   * new limits, so a call that `restricts` a key in that way is refused there.
+   */
+  changeKey<M extends "createKey" | "updateKey">(
+    name: M,
+    fields: Fields<M>,
+    options: CallOptions = {},
+    restricts = false,
+  ): Promise<AdminResponse<M>> {
+    checkOptionNames(name, options);
+    const attempt = this.prepare(name, fields);
+    if (restricts) this.retries.refresh();
+    return this.retries.run(EFFECTS[name], options, (contact, signal) => {
+      const reason = restricts ? unservedLevelReason(contact.status.level) : undefined;
+      if (reason !== undefined) throw new KQueueyError("UNSUPPORTED", reason);
+      return attempt(contact, signal);
+    });
+  }
+
   /** Returns a function that makes one attempt. Throws INVALID_ARGUMENT if a field has the wrong type. */
   prepare<M extends AdminMethod>(
     name: M,
@@ -156,8 +176,7 @@ function memberCalls(
           endsMs: Number(endsMs),
           createdBy,
         })),
-        // Release 0.1.0 reports no level.
-        level: Math.max(1, level),
+        level,
         next,
         missing,
         risk,
@@ -236,15 +255,13 @@ function keyCalls(caller: Caller): Pick<ClusterAdmin, KeyCall> {
         allow: rightsOf(allow),
         ...(limits && { limits: {}, ...limitFields(limits) }),
       };
-      const { key, auth } = await caller
-        .call("updateKey", fields, options)
-        .catch((error: unknown) => {
-          throw limits !== undefined && isMissingRights(error) ? limitsUnsupportedError() : error;
-        });
-      const info = keyInfoOf(key);
-      if (limits && LIMIT_NAMES.some((name) => info.limits?.[name] !== limits[name]))
-        throw limitsUnsupportedError();
-      return { ...info, auth };
+      const { key, auth } = await caller.changeKey(
+        "updateKey",
+        fields,
+        options,
+        limits !== undefined,
+      );
+      return { ...keyInfoOf(key), auth };
     },
     async rotateKey(id, options = {}) {
       const { keepOldMs } = options;
@@ -280,18 +297,11 @@ async function createKey(
   id: string,
   options: Partial<Parameters<ClusterAdmin["createKey"]>[1]>,
 ): Promise<NewAccessKey> {
-  checkOptionNames("createKey", options);
   const { allow, limits, expiresInMs } = options;
   const expires = expiresInMs !== undefined;
   const expiry = expires && { expiresInMs: uint64("expiresInMs", expiresInMs) };
   const fields = { id, allow: rightsOf(allow), ...limitFields(limits), ...expiry };
-  const attempt = caller.prepare("createKey", fields);
-  if (expires) caller.retries.refresh();
-  return caller.retries.run(EFFECTS.createKey, options, async (contact, signal) => {
-    if (expires && !offers(contact.status.level, "expiringKeys"))
-      throw featureLevelError("expiringKeys", "an expiring access key");
-    return newKeyOf(await attempt(contact, signal));
-  });
+  return newKeyOf(await caller.changeKey("createKey", fields, options, expires));
 }
 
 function dataCalls(caller: Caller): Pick<ClusterAdmin, DataCall> {
@@ -395,17 +405,6 @@ function limitFields(limits: AccessKeyLimits | undefined): { limits?: Record<str
     if (value !== undefined) fields[name] = uint64(name, value);
   }
   return Object.keys(fields).length === 0 ? {} : { limits: fields };
-}
-
-/** A node that cannot change limits ignores them, and therefore rejects a request that has only limits. */
-function isMissingRights(error: unknown): boolean {
-  return KQueueyError.is(error) && error.message.includes("a key needs at least one right");
-}
-
-function limitsUnsupportedError(): KQueueyError {
-  const text =
-    "the node is too old to change the limits of an access key, and has applied only the rights, if you gave any: upgrade all nodes";
-  return new KQueueyError("UNSUPPORTED", text);
 }
 
 function keyInfoOf(key: KeyDescription = create(KeyDescriptionSchema)): AccessKeyInfo {

@@ -40,7 +40,6 @@ export async function downloadBackup(
     for (const at of group) {
       const response = await open(at);
       if (response === undefined) continue;
-      // A node of an older release does not name itself.
       const node = typeof at === "string" ? Number(response.headers.get(NODE_HEADER)) : at.id;
       if (response.ok && response.body !== null) return { node, source: response.body };
       const text = await response.text().catch(() => "");

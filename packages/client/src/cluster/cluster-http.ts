@@ -100,7 +100,7 @@ export class ClusterHttp {
     ).catch((error: unknown) => {
       throw unusable(`is unreachable from this machine: ${errorMessage(error)}`);
     });
-    if (this.#isOwnIdentity(identity, node)) return address;
+    if (identity === (this.#identity ?? NO_IDENTITY)) return address;
     throw unusable("leads to another cluster from this machine");
   }
 
@@ -133,13 +133,6 @@ export class ClusterHttp {
     }
   }
 
-  /** Nodes of older releases neither report nor know an identity, but a rolling upgrade has to work with them. */
-  #isOwnIdentity(reported: string | undefined, node: NodeStatus): boolean {
-    if (reported === undefined) return isOlderRelease(node);
-    if (this.#identity !== undefined) return reported === this.#identity;
-    return reported === NO_IDENTITY || this.#status?.nodes.some(isOlderRelease) === true;
-  }
-
   async #probe(at: string | NodeStatus, signal: AbortSignal, failed?: string): Promise<Contact> {
     const address = typeof at === "string" ? at : await this.verifiedAddress(at, signal);
     const path = "/kqueuey.v1.ClusterService/Status";
@@ -156,11 +149,6 @@ export class ClusterHttp {
     if (status.leader === undefined || address === failed) await pause(HEAD_START_MS, signal);
     return { address, status };
   }
-}
-
-/** Whether a node runs a release before 0.3.0, which has no admin service and neither forwards nor accepts relays. */
-export function isOlderRelease({ version }: NodeStatus): boolean {
-  return /^(0\.[012]\.|$)/.test(version);
 }
 
 /** Converts the error response of a native API call, which may also come from a proxy. */

@@ -38,7 +38,7 @@ export class ClusterVerifier {
   /** Decides by the identity that a discovered node reports before the client has sent it any credentials. */
   mayGetAccessKey(node: KnownNode, identity: string | undefined): boolean {
     node.isForeign =
-      this.#identity === ""
+      this.#identity === "" && identity !== undefined
         ? !this.#isSameCluster(node, { clusterId: this.#clusterId ?? "", identity })
         : identity !== this.#identity;
     return !node.isForeign;
@@ -75,7 +75,7 @@ export class ClusterVerifier {
     { clusterId, identity }: Pick<Connection, "clusterId" | "identity">,
   ): boolean {
     if (clusterId !== this.#clusterId) return false;
-    // Older servers report no identity, so only their cluster id can be compared.
+    // The nodes of an in-process test cluster report no identity, so only their cluster id can be compared.
     if (identity === undefined || identity === this.#identity) return true;
     // A node that has just started may not know the identity yet. It is used only if it is the last endpoint left.
     if (identity === "") return node.isConfigured && this.#isOnlyOption(node);

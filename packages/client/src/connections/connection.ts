@@ -29,8 +29,8 @@ import {
   WireWriter,
 } from "@kqueuey/contract";
 import type { SocketEvents, StreamSocket, Transport } from "../api/transport.ts";
-import { UPLOAD_HEARTBEAT_VERSION } from "../compatibility/requirements.ts";
 import { SilenceDetector } from "./silence-detector.ts";
+import { UPGRADE_ADVICE, unservedLevelReason } from "./supported-nodes.ts";
 
 /** The interval of the liveness check. */
 const CHECK_INTERVAL_MS = 1_000;
@@ -161,7 +161,7 @@ export class Connection {
   /** This field and the following ones are set from the node's welcome frame. */
   nodeId = 0;
   clusterId = "";
-  /** The cluster's unique identity. It is "" while the node does not know it, and undefined for an older server. */
+  /** The cluster's unique identity. It is "" while the node does not know it, and undefined in a test cluster. */
   identity: string | undefined;
   memberUrls: readonly string[] = [];
   leaderUrl: string | undefined;
@@ -182,10 +182,8 @@ export class Connection {
     );
     this.#silence = new SilenceDetector({
       timers: transport.timers,
-      // A node of an earlier release sends nothing while it receives a large request, so its silence proves less.
       isNeeded: () =>
         !this.#isIdle &&
-        this.protocolVersion >= UPLOAD_HEARTBEAT_VERSION &&
         events.hasAlternative() &&
         (this.#pingSentMs !== undefined || this.#isBusy),
       progress: () => this.#arrivals + this.#receivedBytes,
@@ -376,7 +374,8 @@ export class Connection {
         const error = decodeErrorPayload(bytes, payloadStart);
         if (this.#state === "connecting") {
           this.wasRejected = true;
-          this.#close(`the node rejected the handshake: ${error.message}`);
+          const advice = error.code === "UNSUPPORTED" ? ` (for a cluster, ${UPGRADE_ADVICE})` : "";
+          this.#close(`the node rejected the handshake: ${error.message}${advice}`);
           return;
         }
         this.#abandoned.get(requestId)?.(error);
@@ -430,6 +429,12 @@ export class Connection {
     const expected = this.#config.clusterId;
     if (expected !== undefined && welcome.clusterId !== expected) {
       this.#close(`the node belongs to cluster ${welcome.clusterId}, not to ${expected}`);
+      return;
+    }
+    // The pool tries this node again later, because a node of release 1.3.0 announces level 8 while it starts.
+    const unserved = unservedLevelReason(welcome.featureLevel);
+    if (unserved !== undefined) {
+      this.#close(unserved);
       return;
     }
     this.#state = "ready";

@@ -28,7 +28,12 @@ async function setUp(
   const welcome = (host: string): void => {
     const writer = new WireWriter();
     beginFrame(writer, { requestId: 0, kind: FRAME_KIND.welcome });
-    writer.raw(toBinary(StreamWelcomeSchema, create(StreamWelcomeSchema, nodes.get(host))));
+    writer.raw(
+      toBinary(
+        StreamWelcomeSchema,
+        create(StreamWelcomeSchema, { featureLevel: 9, ...nodes.get(host) }),
+      ),
+    );
     sockets.get(host)?.received(writer.take());
   };
   const transport: Transport = {
@@ -108,7 +113,7 @@ test.each([
 test.each([
   ["another identity", STAGING],
   ["no identity yet", { ...PROD, clusterIdentity: "" }],
-  ["a version that reports no identity", { clusterId: "orders" }],
+  ["no header with an identity", { clusterId: "orders" }],
 ])("an advertised address does not get the access key while its node has %s", async (_, b) => {
   const nodes = { a: { ...PROD, leaderUrl: "http://b" }, b };
   const t = await setUp(["http://a"], nodes, undefined, "Basic key");
@@ -122,9 +127,9 @@ test.each([
   expect(t.dialled.filter((host) => host === "b")).toHaveLength(1);
 });
 
-test("a client with an access key follows the advertised leader of a cluster without an identity", async () => {
-  const old = { clusterId: "orders", leaderUrl: "http://b" };
-  const t = await setUp(["http://a"], { a: old, b: old }, undefined, "Basic key");
+test("a client with an access key follows the advertised leader of a cluster that has no identity yet", async () => {
+  const node = { clusterId: "orders", clusterIdentity: "", leaderUrl: "http://b" };
+  const t = await setUp(["http://a"], { a: node, b: node }, undefined, "Basic key");
   expect(await t.hostAfter()).toBe("b");
 });
 
@@ -136,7 +141,7 @@ test("an advertised node of another new cluster is dropped once the identities a
   expect(await t.hostAfter()).toBe("a");
 });
 
-test("an advertised leader of an older version, which reports no identity, is used", async () => {
+test("an advertised leader of a test cluster, which reports no identity, is used", async () => {
   const nodes = { a: { ...PROD, leaderUrl: "http://b" }, b: { clusterId: "orders" } };
   expect(await (await setUp(["http://a"], nodes)).hostAfter()).toBe("b");
 });

@@ -20,7 +20,7 @@ export type ClusterFetch = (
   },
 ) => Promise<Response>;
 
-/** Returns the identity that the node at an HTTP URL reports. Nodes of releases before 0.3.0 report none. */
+/** Returns the identity that the node at an HTTP URL reports. A server that is not a node reports none. */
 export async function reportedIdentity(
   send: ClusterFetch,
   address: string,

@@ -106,7 +106,7 @@ export class AbandonedReceives {
       write: (writer) =>
         encodeReceiveRequest(writer, { ...request, waitMs: 0, pollRole: "replay" }),
       read,
-      // A node of an earlier release leases other messages if the first request leased nothing.
+      // The response to the replay may be late too, and its messages must then still be released.
       abandoned: () => this.add({ ...receive, lostAtMs: undefined }),
     };
     return await this.#rpc.call(call, { timeoutMs });

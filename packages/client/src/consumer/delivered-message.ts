@@ -11,7 +11,6 @@ import type {
   ReleaseOptions,
 } from "../api/types.ts";
 import { noop } from "../async/noop.ts";
-import { offers } from "../compatibility/feature-levels.ts";
 import {
   type CompletionOutcome,
   type CompletionRequest,
@@ -66,8 +65,6 @@ export interface DeliveryContext {
   readonly queue: string;
   readonly receipts: Receipts;
   readonly timers: Timers;
-  /** Returns the feature level that all nodes of the cluster support. */
-  featureLevel(): number;
   /** Returns the calls that the renewal thread takes over, if the client has such a thread. */
   sharedCalls?(): SharedCalls | undefined;
   /** The monotonic time of the latest delivery, if its response said that the queue discards stack traces. */
@@ -307,10 +304,7 @@ export class DeliveredMessage implements Message, Leased {
   }
 
   get isLastAttempt(): boolean | undefined {
-    return (
-      this.#isLastAttempt ??
-      (offers(this.#context.featureLevel(), "lastAttempt") ? false : undefined)
-    );
+    return this.#isLastAttempt ?? false;
   }
 
   set isLastAttempt(value: boolean | undefined) {
@@ -390,8 +384,7 @@ export class DeliveredMessage implements Message, Leased {
 
   /** Acknowledges a message for which `needsCompletion` is true, although its handler has not returned. */
   completeWithoutResult(options: CallOptions): Promise<CompletionOutcome> {
-    const level = this.#context.featureLevel();
-    const result = this.keepsResult ? omittedResult(ACKNOWLEDGED_EARLY, level) : {};
+    const result = this.keepsResult ? omittedResult(ACKNOWLEDGED_EARLY) : {};
     return this.complete(result, this.#handler?.followUps, options);
   }
 
@@ -441,7 +434,7 @@ export class DeliveredMessage implements Message, Leased {
 
   async extend(leaseMs: number, given: ExtendOptions = {}): Promise<boolean> {
     const options = checkOptions("extend", given, EXTEND_RULES);
-    const args = extendArguments(checkLease(leaseMs), options, this.#context.featureLevel());
+    const args = extendArguments(checkLease(leaseMs), options);
     return this.#perform("extend", args, options);
   }
 

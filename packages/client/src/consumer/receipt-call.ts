@@ -13,7 +13,6 @@ import {
 } from "@kqueuey/contract";
 import type { ReceiptOutcome } from "../api/types.ts";
 import { elapsedMs } from "../async/elapsed.ts";
-import { type Requirement, requires } from "../compatibility/requirements.ts";
 import type { Call } from "../rpc/call.ts";
 import { receiptRunsOf } from "./packed-message.ts";
 import { groupOf } from "./receipt-groups.ts";
@@ -43,11 +42,7 @@ interface BatchResponse {
 /** The outcome of every receipt that a response does not mention. */
 export const EFFECTIVE: ReceiptOutcome = { outcome: "effective" };
 const UINT32_MAX = 2 ** 32 - 1;
-/** The actions that a node of an earlier release may not support. */
-const REQUIREMENTS: Partial<Record<ReceiptAction, Requirement>> = {
-  hold: requires("jobControl", "holdGroupMs"),
-  postpone: requires("postpone"),
-};
+
 /** Returns the call for one batch. A tombstone needs no object per receipt, so it never calls `operations`. */
 export function receiptCall(
   action: ReceiptAction,
@@ -61,7 +56,6 @@ export function receiptCall(
     partitionKey: receipts[0] === undefined ? 0 : groupOf(receipts[0]),
     mutates: true,
     isLongPoll: false,
-    requirement: REQUIREMENTS[action],
     write: (writer) => {
       if (action === "tombstone") writeTombstones(writer, head, receipts);
       else writeRequest(writer, action, head, operations());

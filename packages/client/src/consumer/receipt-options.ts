@@ -1,8 +1,6 @@
 /** Converts the public options of `release` and `extend` to the arguments of receipt operations. */
 
 import type { ExtendOptions, ReleaseOptions } from "../api/types.ts";
-import { offers } from "../compatibility/feature-levels.ts";
-import { warnProgressUnsupported } from "../compatibility/progress-warning.ts";
 import { failureText, redactedReason } from "../failures/failure-text.ts";
 import { invalidValue } from "../validation/arguments.ts";
 import type { OperationArguments } from "./receipt-operation.ts";
@@ -15,16 +13,8 @@ export function releaseArguments(options: ReleaseOptions): OperationArguments {
 }
 
 /** Returns the arguments of an extension. */
-export function extendArguments(
-  ms: number,
-  options: ExtendOptions,
-  featureLevel: number,
-): OperationArguments {
-  const progress = textOf("progress", options.progress);
-  // The level is 0 until the client has connected.
-  if (progress !== undefined && featureLevel > 0 && !offers(featureLevel, "progress"))
-    warnProgressUnsupported();
-  return { ms, progress };
+export function extendArguments(ms: number, options: ExtendOptions): OperationArguments {
+  return { ms, progress: textOf("progress", options.progress) };
 }
 
 function textOf(name: string, value: unknown): string | undefined {

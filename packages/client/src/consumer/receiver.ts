@@ -12,7 +12,6 @@ import {
   SPREAD_LEASE_MS_MIN,
 } from "@kqueuey/contract";
 import type { ReceiveOptions } from "../api/types.ts";
-import { offers } from "../compatibility/feature-levels.ts";
 import type { Call } from "../rpc/call.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
@@ -249,7 +248,6 @@ export class Receiver {
     const calls = this.#context.sharedCalls?.();
     if (calls === undefined) return undefined;
     const { queue, maxMessages, visibilityTimeoutMs, maxBytes, worker, requestId } = request;
-    const claimsLastAttempts = offers(this.#context.featureLevel(), "claims") || undefined;
     const repetition = {
       queue,
       maxMessages,
@@ -257,9 +255,8 @@ export class Receiver {
       maxBytes,
       worker,
       requestId,
-      claimsLastAttempts,
-      // A node that does not offer claims would refuse this field too.
-      pollRole: claimsLastAttempts && "replay",
+      claimsLastAttempts: true,
+      pollRole: "replay",
       waitMs: 0,
       bodiesAsData: true,
     };

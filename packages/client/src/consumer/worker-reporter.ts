@@ -7,7 +7,6 @@ import type { HotWorkerReport } from "@kqueuey/contract";
 import type { Timers } from "../api/transport.ts";
 import { elapsedMs } from "../async/elapsed.ts";
 import { noop } from "../async/noop.ts";
-import { offers } from "../compatibility/feature-levels.ts";
 import type { ProcessIdentity } from "../connections/process-identity.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
 import { type RenewalReport, receiptCall } from "./receipt-call.ts";
@@ -34,7 +33,6 @@ interface WorkerReporterDeps {
   readonly rpc: RpcClient;
   readonly identity: ProcessIdentity;
   readonly cluster: { readonly clusterIdentity: string };
-  featureLevel(): number;
 }
 
 /** Adds up the figures of the workers of one queue in all clients, because they share the name of their process. */
@@ -59,9 +57,9 @@ export class WorkerReporter {
     return this.#deps.identity.name;
   }
 
-  /** The concurrency of all workers, or 0 if the cluster takes no reports. */
+  /** The concurrency of all workers, or 0 if this client runs none. */
   get concurrency(): number {
-    if (this.#sources.size === 0 || !offers(this.#deps.featureLevel(), "workerReports")) return 0;
+    if (this.#sources.size === 0) return 0;
     return this.#sumOverProcess((source) => source.concurrency);
   }
 

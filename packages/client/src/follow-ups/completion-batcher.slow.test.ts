@@ -9,7 +9,6 @@ import {
   METHOD,
   methodName,
   RPC,
-  StreamWelcomeSchema,
 } from "@kqueuey/contract";
 import { expect, onTestFinished, test } from "vitest";
 import { textsIn } from "../../test/job-cluster.ts";
@@ -21,19 +20,13 @@ const BODIES = ["a", "b", "c"];
 interface Script {
   /** The verdict on each call that completes messages, counted from 1. */
   readonly verdict?: (call: number) => Verdict;
-  /** Whether a new connection leads to a node of release 1.0.0, after the given number of those calls. */
-  readonly isEarlierNode?: (calls: number) => boolean;
   /** Replaces the outcome of the second entry of each batch. */
   readonly entryError?: ErrorCode;
 }
 
-function rewrite(bytes: Uint8Array, script: Script, calls: number): Uint8Array {
-  const { kind, method, payloadStart } = decodeFrame(bytes);
+function rewrite(bytes: Uint8Array, script: Script): Uint8Array {
+  const { method, payloadStart } = decodeFrame(bytes);
   const [header, payload] = [bytes.subarray(0, payloadStart), bytes.subarray(payloadStart)];
-  if (kind === FRAME_KIND.welcome && script.isEarlierNode?.(calls)) {
-    const welcome = { ...fromBinary(StreamWelcomeSchema, payload), protocolVersion: 18 };
-    return Buffer.concat([header, toBinary(StreamWelcomeSchema, welcome)]);
-  }
   if (method !== METHOD.completeBatch || script.entryError === undefined) return bytes;
   const { output } = RPC.completeBatch;
   const failed = {
@@ -52,7 +45,7 @@ async function start(script: Script = {}) {
     intercept: ({ method }) => (method === "complete" && script.verdict?.(++seen)) || "answer",
   });
   const connect: Transport["connect"] = (url, events, authorization) => {
-    const received = (bytes: Uint8Array) => events.received(rewrite(bytes, script, calls.length));
+    const received = (bytes: Uint8Array) => events.received(rewrite(bytes, script));
     const socket = cluster.transport.connect(url, { ...events, received }, authorization);
     const send = socket.send.bind(socket);
     socket.send = (bytes) => {
@@ -150,13 +143,7 @@ const first =
 const ALONE = BODIES.map(() => "complete");
 
 test.for<[string, Script, string[]]>([
-  ["the node is of an earlier release", { isEarlierNode: () => true }, ALONE],
   ["the response is lost", { verdict: first("lose") }, ["completeBatch", "completeBatch"]],
-  [
-    "a retry reaches a node of an earlier release",
-    { verdict: first("lose"), isEarlierNode: (calls) => calls > 0 },
-    ["completeBatch", ...ALONE],
-  ],
   [
     "the node refuses the whole batch",
     { verdict: first(new KQueueyError("BATCH_TOO_LARGE", "")) },
@@ -186,8 +173,7 @@ test.for([
 
 test("completions that are repeated alone leave permits for other calls", async () => {
   const { completeAll, stored } = await start({
-    isEarlierNode: () => true,
-    verdict: () => "ignore",
+    verdict: first(new KQueueyError("BATCH_TOO_LARGE", ""), "ignore"),
   });
   await completeAll(100);
   expect(await stored()).toEqual([]);

@@ -2,7 +2,7 @@
  * Sends the completions of one queue. A completion acknowledges a message, stores its result and sends its follow-up
  * messages. Concurrent completions share a `CompleteBatch` call, and a single one is sent at once as `Complete`.
  *
- * - Each completion has its own request id, which means the same in both calls and on every release. A completion that
+ * - Each completion has its own request id, which means the same in both calls. A completion that
  *   its batch leaves undecided is therefore repeated alone, and takes effect once even if the batch has applied it.
  * - The completions of a batch have the same Raft group and the same targets. The response waits for all of them, so an
  *   unavailable partition or target would otherwise delay unrelated jobs.
@@ -27,8 +27,6 @@ import { Batcher, type BatcherConfig } from "../async/batcher.ts";
 import { PendingCalls } from "../async/pending-calls.ts";
 import { Semaphore } from "../async/semaphore.ts";
 import type { Turn } from "../async/turns.ts";
-import { type Requirement, requires } from "../compatibility/requirements.ts";
-import { isUniqueJob, UNIQUE_SLOTS } from "../producer/job-options.ts";
 import { type Call, hasActiveHolder } from "../rpc/call.ts";
 import { knownOutcome } from "../rpc/known-outcome.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
@@ -197,7 +195,6 @@ export class CompletionBatcher {
       partitionKey: entries[0]?.group ?? 0,
       mutates: true,
       isLongPoll: false,
-      requirement: requires("completeBatch"),
       write: (writer) => encodeCompleteBatchRequest(writer, this.#queue, entries),
       read: decodeCompleteBatchResponse,
       persists: () => entries.some(hasActiveHolder),
@@ -219,8 +216,7 @@ export class CompletionBatcher {
       (thrown: unknown) => {
         done();
         const error = KQueueyError.from(thrown);
-        // The call has retried a transient error until its timeout. Any other error may be due to a single entry, or to
-        // a node of an earlier release.
+        // The call has retried a transient error until its timeout. Any other error may be due to a single entry.
         for (const entry of entries) {
           if (RETRYABLE_CODES.has(error.code)) entry.reject(error);
           else void this.#repeat(entry, batch, error);
@@ -285,7 +281,6 @@ export class CompletionBatcher {
       partitionKey: entry.group,
       mutates: true,
       isLongPoll: false,
-      requirement: requirementOf(entry),
       write: (writer) => encodeCompleteRequest(writer, this.#queue, entry),
       read: decodeCompleteResponse,
       persists: () => hasActiveHolder(entry),
@@ -293,12 +288,6 @@ export class CompletionBatcher {
     };
     return this.#rpc.call(call, options).then((outcome) => settle(entry, outcome), entry.reject);
   }
-}
-
-function requirementOf({ followUps }: Entry): Requirement {
-  if (followUps.some(({ message }) => isUniqueJob(message))) return UNIQUE_SLOTS;
-  const hasTopic = followUps.some(({ kind }) => kind === "topic");
-  return hasTopic ? requires("topics") : requires("jobControl", "complete");
 }
 
 function sizeOf({ result, omissionReason, followUps }: CompletionRequest): number {

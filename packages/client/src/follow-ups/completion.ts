@@ -14,7 +14,6 @@ import type { Timers } from "../api/transport.ts";
 import { isBytes } from "../async/is-bytes.ts";
 import { noop } from "../async/noop.ts";
 import type { Turn } from "../async/turns.ts";
-import { offers } from "../compatibility/feature-levels.ts";
 import { storedReason } from "../failures/failure-text.ts";
 import { type OutgoingMessage, toOutgoingMessage } from "../producer/outgoing-message.ts";
 import type { LeaseHolder } from "../rpc/call.ts";
@@ -155,6 +154,6 @@ export function encodeResult(result: unknown): CompletionRequest["result"] {
 }
 
 /** Returns the fields that tell a job's sender why the job has succeeded without leaving its result. */
-export function omittedResult(reason: string, featureLevel: number): ResultFields {
-  return offers(featureLevel, "omittedResults") ? { omissionReason: storedReason(reason) } : {};
+export function omittedResult(reason: string): ResultFields {
+  return { omissionReason: storedReason(reason) };
 }

@@ -4,7 +4,6 @@
  * It may share their call instead, within which the cluster keeps the order.
  */
 import type { Turn } from "../async/turns.ts";
-import { offers } from "../compatibility/feature-levels.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
 import { timeoutError } from "../rpc/with-deadline.ts";
 import type { CompletionRequest } from "./completion.ts";
@@ -29,15 +28,13 @@ export class HeldCompletions<Entry extends Holdable> {
 
   /** Returns the entries that may be sent now in one call. The others are resubmitted later, or time out. */
   admit(entries: readonly Entry[]): readonly Entry[] {
-    const admitted = offers(this.#rpc.featureLevel, "orderedCompletions")
-      ? new Set<Turn>()
-      : undefined;
+    const admitted = new Set<Turn>();
     return entries.filter((entry) => {
       const { turn } = entry;
       if (turn === undefined) return true;
       const mustWait = turn.mustWait(admitted);
       if (mustWait) this.#hold(entry);
-      else admitted?.add(turn);
+      else admitted.add(turn);
       return !mustWait;
     });
   }

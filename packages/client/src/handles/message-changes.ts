@@ -12,8 +12,6 @@ import type {
   RescheduleOutcome,
 } from "../api/queue-handle-types.ts";
 import type { CallOptions } from "../api/types.ts";
-import { featureLevelError } from "../compatibility/feature-levels.ts";
-import { type Requirement, requires } from "../compatibility/requirements.ts";
 import { checkMessageOptions, delayOf } from "../producer/outgoing-message.ts";
 import { knownOutcome } from "../rpc/known-outcome.ts";
 import {
@@ -39,15 +37,7 @@ export async function cancelMessage(
 ): Promise<CancelOutcome> {
   const { running = false, ...options } = checkOptions("cancel", given, CANCEL_RULES);
   const request = { running, target: targetOf(target), ...calls.head() };
-  const { outcome } = await calls.execute(
-    "cancelMessage",
-    request,
-    options,
-    requirementOf(request.target),
-  );
-  // A node of an earlier release ignores the option.
-  if (running && outcome === "in_flight")
-    throw featureLevelError("cancelRunning", "cancelling a running job");
+  const { outcome } = await calls.execute("cancelMessage", request, options);
   return knownOutcome(outcome, ["cancelled", ...UNCHANGED]);
 }
 
@@ -64,12 +54,7 @@ export async function rescheduleMessage(
     ...toDelayFields(delayUntil(to, calls)),
     ...calls.head(),
   };
-  const response = await calls.execute(
-    "rescheduleMessage",
-    request,
-    options,
-    requirementOf(request.target),
-  );
+  const response = await calls.execute("rescheduleMessage", request, options);
   return knownOutcome(response.outcome, ["rescheduled", "dead_letter", ...UNCHANGED]);
 }
 
@@ -102,12 +87,6 @@ function targetOf(target: MessageTarget | KeyTarget): {
     'a message id, or a slot such as { slot: "user-7" }, or { key }, because a call changes one message: ' +
     "find the ids of several with peekMessages";
   throw invalidValue("the target", target, expected);
-}
-
-/** A node of an earlier release ignores a key, and would report that the request has no target. */
-function requirementOf(target: ReturnType<typeof targetOf>): Requirement | undefined {
-  if (target.case !== "deduplicationId") return undefined;
-  return requires("keyTargets", "selecting a message by its key");
 }
 
 function delayUntil(to: DueTime, { timers }: QueueCalls): number {

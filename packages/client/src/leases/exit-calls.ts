@@ -59,7 +59,7 @@ function receiptCallsOf(messages: readonly Leased[]): ExitCall[] {
   });
 }
 
-/** A node of an earlier release may reject a JSON field that it does not know, even with its default value. */
+/** A node of the previous release rejects a JSON field that it does not know, even with its default value. */
 function withoutDefaults(entry: object): object {
   return Object.fromEntries(Object.entries(entry).filter(([, value]) => Boolean(value)));
 }

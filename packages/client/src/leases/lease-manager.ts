@@ -34,8 +34,7 @@ const COALESCE_MS = 20;
 const EARLY_FRACTION = 3 / 4;
 /**
  * If the queue's visibility timeout is below this, leases expire before they can be used. Later receives then request
- * `LEASE_MIN_MS` instead. A current leader grants a worker that much anyway, but not a `messages()` loop, and a leader
- * of release 1.2.0 or earlier grants it to neither.
+ * `LEASE_MIN_MS` instead. The leader grants a worker that much anyway, but not a `messages()` loop.
  */
 const USABLE_MIN_MS = 500;
 const LEASE_MIN_MS = 1_000;
@@ -103,14 +102,9 @@ interface LeaseManagerOptions {
   /** Set if another process may change the leases, which are then never shortened. */
   readonly shared?: SharedLeases | undefined;
   /** See `LeasePolicy.usesRetryPolicy`. */
-  readonly usesRetryPolicy?: () => boolean;
-  /** Set if the holder wants to hear of cancellations. */
-  readonly cancellations?: {
-    /** Whether the cluster can cancel a message in flight. */
-    readonly isSupported: () => boolean;
-    /** May be called several times for one message. */
-    readonly cancelled: (message: Leased) => void;
-  };
+  readonly usesRetryPolicy?: boolean;
+  /** Set if the holder wants to hear of cancellations. It may be called several times for one message. */
+  readonly cancelled?: (message: Leased) => void;
 }
 
 /** Renews the leases of one worker or one `messages()` iteration. */
@@ -125,7 +119,7 @@ export class LeaseManager {
   readonly #shortensLeases: boolean;
   readonly #shared: SharedLeases | undefined;
   readonly #usesRetryPolicy: LeaseManagerOptions["usesRetryPolicy"];
-  readonly #cancellations: LeaseManagerOptions["cancellations"];
+  readonly #cancelled: LeaseManagerOptions["cancelled"];
   readonly #worker: LeaseWorker | undefined;
   readonly #lapsed: LapsedLeases;
   /** The queue's visibility timeout once it has been long enough to be shortened, and when it was last read. */
@@ -149,7 +143,7 @@ export class LeaseManager {
     this.#reporter = deps.reporter;
     this.#source = options.source;
     if (this.#source !== undefined) this.#reporter?.add(this.#source);
-    this.#cancellations = options.cancellations;
+    this.#cancelled = options.cancelled;
     this.#usesRetryPolicy = options.usesRetryPolicy;
     this.#renewalThread = blockedMaxMs > 0 ? deps.renewalThread : undefined;
     this.#blockedMaxMs = blockedMaxMs;
@@ -296,14 +290,14 @@ export class LeaseManager {
     return {
       renewAfterFraction: this.#shortensLeases ? SHORT_LEASE_RENEW_FRACTION : 1 / 2,
       marginMs: Math.min(MARGIN_MAX_MS, Math.max(MARGIN_MIN_MS, leaseMs / 10)),
-      usesRetryPolicy: this.#usesRetryPolicy?.() === true,
+      usesRetryPolicy: this.#usesRetryPolicy === true,
       shutdown: this.#worker?.shutdown,
       returned: (message) => {
         this.drop(message);
         this.#worker?.returned(message);
       },
       ended: (message) => this.#onLeaseEnded(message, "the lease has ended"),
-      cancelled: this.#cancellations?.cancelled,
+      cancelled: this.#cancelled,
       extended: (message) => {
         const { batch, deadlineMs } = message;
         if (batch !== undefined && batch.renewing > 0) this.#racedRenewal.add(message);
@@ -362,14 +356,10 @@ export class LeaseManager {
   }
 
   #scheduleCheck(batch: LeaseBatch): void {
-    if (this.#cancellations !== undefined) batch.checkAtMs = this.#timers.nowMs() + CHECK_EVERY_MS;
+    if (this.#cancelled !== undefined) batch.checkAtMs = this.#timers.nowMs() + CHECK_EVERY_MS;
   }
 
   #check(batch: LeaseBatch): void {
-    if (this.#cancellations?.isSupported() !== true) {
-      this.#scheduleCheck(batch);
-      return;
-    }
     batch.checkAtMs = Number.POSITIVE_INFINITY;
     for (const message of batch.held()) {
       const settle = (result: ReceiptOutcome): void => {

@@ -1,11 +1,7 @@
 /** Validates the job control options of a new message. */
 import { type HotJobOptions, JOB_LIMITS, KQueueyError } from "@kqueuey/contract";
 import type { JobOptions } from "../api/new-message.ts";
-import { type Requirement, requires } from "../compatibility/requirements.ts";
 import { checkValues, integerInRange, isId, oneOf, type RulesOf } from "../validation/arguments.ts";
-
-/** What a call requires if one of its messages has `replace: false`. */
-export const UNIQUE_SLOTS: Requirement = requires("uniqueSlots", "unique jobs (replace: false)");
 
 /** The rules for the job options of a message. */
 export const JOB_OPTIONS: RulesOf<JobOptions> = {
@@ -56,9 +52,4 @@ export function jobOptionsOf(message: JobOptions, isFifo: boolean): HotJobOption
 /** Returns the slot of a message, whether or not the message may replace another. */
 export function slotOf(job: HotJobOptions | undefined): string | undefined {
   return job?.slot ?? job?.uniqueSlot;
-}
-
-/** Whether a validated message has `replace: false`. */
-export function isUniqueJob({ job }: { readonly job?: HotJobOptions | undefined }): boolean {
-  return job?.uniqueSlot !== undefined;
 }

@@ -2,15 +2,12 @@
 import { isFifoQueueName, isRecord } from "@kqueuey/contract";
 import type { CallOptions } from "../api/call-options.ts";
 import type { ImportedMessage, ImportResult } from "../api/export-types.ts";
-import { requires } from "../compatibility/requirements.ts";
 import { protobufCall } from "../rpc/protobuf-call.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
 import { CALL_RULES, checkOptions, checkQueueName, invalidValue } from "../validation/arguments.ts";
 import { rejectUnknownOptions } from "../validation/unknown-options.ts";
 import { toOutgoingMessage } from "./outgoing-message.ts";
 import { toProtobufMessage } from "./protobuf-message.ts";
-
-const OVERRIDES = { requirement: requires("imports", "importing messages") };
 
 /** Implements the client's `importMessages`. */
 export async function importMessages(
@@ -38,10 +35,7 @@ export async function importMessages(
       sequence: toUint64("order.sequence", order.sequence),
     },
   }));
-  const { results } = await rpc.call(
-    protobufCall("importMessages", { queue, messages }, OVERRIDES),
-    options,
-  );
+  const { results } = await rpc.call(protobufCall("importMessages", { queue, messages }), options);
   return results.map(({ outcome, messageId }) => ({ outcome, id: messageId }));
 }
 

@@ -1,47 +1,25 @@
-/** Tests that attributes and trace headers are packed only for nodes that understand the metadata column. */
-import { fromBinary, toBinary } from "@bufbuild/protobuf";
-import {
-  decodeFrame,
-  decodeSendRequest,
-  FRAME_KIND,
-  METADATA_PROTOCOL_VERSION,
-  METHOD,
-  StreamWelcomeSchema,
-} from "@kqueuey/contract";
+/** Tests that attributes and trace headers are sent in the packed encoding. */
+import { decodeFrame, decodeSendRequest, METHOD } from "@kqueuey/contract";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { createClient, type Transport } from "../index.ts";
 import { createTestCluster } from "../testing/index.ts";
 
-const CURRENT = METADATA_PROTOCOL_VERSION;
-const EARLIER = METADATA_PROTOCOL_VERSION - 1;
 const MESSAGES = [
   { body: "a", attributes: { city: "Köln", raw: Uint8Array.of(0xff) }, traceHeader: "trace-a" },
   { body: "b", attributes: {} },
   { body: "c", attributes: {}, traceHeader: "trace-c" },
 ];
 
-function withVersion(bytes: Uint8Array, protocolVersion: number): Uint8Array {
-  const { kind, payloadStart } = decodeFrame(bytes);
-  if (kind !== FRAME_KIND.welcome) return bytes;
-  const welcome = {
-    ...fromBinary(StreamWelcomeSchema, bytes.subarray(payloadStart)),
-    protocolVersion,
-  };
-  return Buffer.concat([bytes.subarray(0, payloadStart), toBinary(StreamWelcomeSchema, welcome)]);
-}
-
-/** Attempt i of a send reaches a node with `versions[i]`. Only the last attempt gets a response. */
-async function start(versions: readonly number[]) {
+/** Only the last of the `attempts` of a send gets a response. */
+async function start(attempts = 1) {
   const encodings: string[] = [];
   const cluster = createTestCluster({
     nodes: 1,
     intercept: ({ method }) =>
-      method === "send" && encodings.length < versions.length ? "lose" : "answer",
+      method === "send" && encodings.length < attempts ? "lose" : "answer",
   });
   const connect: Transport["connect"] = (url, events) => {
-    const version = versions[encodings.length] ?? CURRENT;
-    const received = (bytes: Uint8Array) => events.received(withVersion(bytes, version));
-    const socket = cluster.transport.connect(url, { ...events, received });
+    const socket = cluster.transport.connect(url, events);
     const send = socket.send.bind(socket);
     vi.spyOn(socket, "send").mockImplementation((bytes) => {
       const { method, payloadStart } = decodeFrame(bytes);
@@ -60,33 +38,19 @@ async function start(versions: readonly number[]) {
   return { queue: client.queue("q"), encodings };
 }
 
-test.each([
-  [[CURRENT], ["packed"]],
-  [[EARLIER], ["individual"]],
-  [
-    [CURRENT, EARLIER],
-    ["packed", "individual"],
-  ],
-  [
-    [EARLIER, CURRENT],
-    ["individual", "packed"],
-  ],
-])(
-  "attempts at protocol versions %j store each message once, with its metadata",
-  async (versions, expected) => {
-    const { queue, encodings } = await start(versions);
-    await queue.sendBatch(MESSAGES);
-    const received = await queue.receive({ maxMessages: 10, waitMs: 0 });
-    expect(
-      received.map(({ text, attributes, traceHeader }) => ({
-        body: text,
-        attributes,
-        traceHeader,
-      })),
-    ).toEqual(MESSAGES);
-    expect(encodings).toEqual(expected);
-  },
-);
+test.each([1, 2])("%i attempts store each message once, with its metadata", async (attempts) => {
+  const { queue, encodings } = await start(attempts);
+  await queue.sendBatch(MESSAGES);
+  const received = await queue.receive({ maxMessages: 10, waitMs: 0 });
+  expect(
+    received.map(({ text, attributes, traceHeader }) => ({
+      body: text,
+      attributes,
+      traceHeader,
+    })),
+  ).toEqual(MESSAGES);
+  expect(encodings).toEqual(Array(attempts).fill("packed"));
+});
 
 test.each([
   ["an invalid attribute name", { "a b": "v" }],
@@ -95,7 +59,7 @@ test.each([
     Object.fromEntries(Array.from({ length: 300 }, (_, i) => [`a${i}`, "v"])),
   ],
 ])("a message with %s fails without its batch", async (_, attributes) => {
-  const { queue } = await start([CURRENT]);
+  const { queue } = await start();
   const result = await queue.sendBatch([...MESSAGES, { body: "d", attributes }], {
     failures: "return",
   });

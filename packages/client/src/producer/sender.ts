@@ -37,7 +37,7 @@ import { type OutgoingMessage, type QueueTraits, toOutgoingMessage } from "./out
 import { divideRejected } from "./rejected-batches.ts";
 import { type PartitionChoice, SendLanes } from "./send-lanes.ts";
 import { takeSendTurn } from "./send-order.ts";
-import { sendRequirementOf, writeSendRequest } from "./send-request.ts";
+import { writeSendRequest } from "./send-request.ts";
 
 /**
  * The default time for which a partial batch waits for the batch in flight. Waiting is faster than sending two
@@ -384,8 +384,7 @@ export class Sender {
         partitionKey: requestId,
         mutates: true,
         isLongPoll: false,
-        requirement: sendRequirementOf(messages, isTopic, batchKey !== undefined),
-        write: (writer, version) => writeSendRequest(writer, head, messages, version),
+        write: (writer) => writeSendRequest(writer, head, messages),
         attemptFailed: this.#checkPartitions,
         read: (bytes, start) => this.#reportWarning(decodeFullSendResponse(bytes, start)),
       },

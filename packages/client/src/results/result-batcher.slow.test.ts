@@ -1,5 +1,5 @@
 /** Tests that concurrent waits for results share requests, and that each caller keeps its own outcome. */
-import { fromBinary, toBinary } from "@bufbuild/protobuf";
+import { fromBinary } from "@bufbuild/protobuf";
 import {
   beginFrame,
   decodeFrame,
@@ -8,8 +8,6 @@ import {
   GetResultRequestSchema,
   KQueueyError,
   METHOD,
-  PROTOCOL_VERSION,
-  StreamWelcomeSchema,
   WireWriter,
 } from "@kqueuey/contract";
 import { expect, onTestFinished, test } from "vitest";
@@ -19,15 +17,11 @@ import { createClient, type Transport } from "../index.ts";
 const WAIT = { waitMs: 20_000 };
 
 /** Sends `count` jobs. `requests` then records the number of ids in each request for results. */
-async function start(
-  count: number,
-  { protocolVersion = PROTOCOL_VERSION, nodes = 1, refusals = 0 } = {},
-) {
+async function start(count: number, { nodes = 1, refusals = 0 } = {}) {
   const { kq } = await startJobCluster({ partitions: nodes }, { nodes });
   const requests: number[] = [];
   const connect: Transport["connect"] = (url, events) => {
-    const received = (bytes: Uint8Array) => events.received(withVersion(bytes, protocolVersion));
-    const socket = kq.transport.connect(url, { ...events, received });
+    const socket = kq.transport.connect(url, events);
     const send = socket.send.bind(socket);
     socket.send = (bytes, release) => {
       const { kind, method, payloadStart, requestId } = decodeFrame(bytes);
@@ -38,7 +32,7 @@ async function start(
           const writer = new WireWriter();
           beginFrame(writer, { kind: FRAME_KIND.error, requestId });
           writer.raw(encodeErrorPayload(new KQueueyError("THROTTLED", "overloaded")));
-          queueMicrotask(() => received(writer.take()));
+          queueMicrotask(() => events.received(writer.take()));
           return;
         }
       }
@@ -53,14 +47,6 @@ async function start(
   while (ids.length < count)
     ids.push((await queue.send({ body: "job", keepResultMs: 60_000 })).messageId);
   return { kq, queue, ids, requests };
-}
-
-function withVersion(bytes: Uint8Array, protocolVersion: number): Uint8Array {
-  const { kind, payloadStart } = decodeFrame(bytes);
-  if (kind !== FRAME_KIND.welcome) return bytes;
-  const welcome = fromBinary(StreamWelcomeSchema, bytes.subarray(payloadStart));
-  const payload = toBinary(StreamWelcomeSchema, { ...welcome, protocolVersion });
-  return Buffer.concat([bytes.subarray(0, payloadStart), payload]);
 }
 
 test("the results of 100 jobs that end together take two requests", async () => {
@@ -133,12 +119,4 @@ test("shared waits on a partitioned queue outlast several long polls and a failo
   await kq.advance("10s");
   expect((await waits).map(({ data }) => data)).toEqual(ids);
   expect(requests[0]).toBe(9);
-});
-
-test("a node of release 1.0.0 gets one request for each result", async () => {
-  const { queue, ids, requests } = await start(3, { protocolVersion: 18 });
-  const waits = Promise.all(ids.map((id) => queue.result(id, WAIT)));
-  queue.work(({ id }) => id);
-  expect((await waits).map(({ data }) => data)).toEqual(ids);
-  expect(requests).toEqual([1, 1, 1]);
 });

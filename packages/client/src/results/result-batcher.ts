@@ -4,8 +4,7 @@
  * A node responds as soon as it has the first results, and the batcher repeats the other polls in smaller batches. If
  * jobs end one at a time, a poll is therefore part of at most three requests. A shared request is retried whole,
  * with backoff. If a partition is unavailable, or a caller leaves or times out, it is divided in the same way.
- * After any other error each poll continues alone, so that its error is its own. That also covers a node of an earlier
- * release, which accepts only one id per request.
+ * After any other error each poll continues alone, so that its error is its own.
  */
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import {
@@ -18,7 +17,6 @@ import {
   type MessageResult,
 } from "@kqueuey/contract";
 import { whenAborted } from "../async/abort-listeners.ts";
-import { requires } from "../compatibility/requirements.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
 
 /** A batch is split into up to this many parts when few of its jobs have ended together. */
@@ -162,10 +160,6 @@ export class ResultBatcher {
         method: METHOD.getResult,
         queue,
         mutates: false,
-        requirement:
-          "slot" in ids
-            ? requires("slotResults", "selecting a result by its slot")
-            : requires(isShared ? "resultBatches" : "jobControl", "results"),
         isLongPoll,
         hasPermit: isLongPoll,
         spansPartitions: isShared,

@@ -1,7 +1,6 @@
 /** The description of a call, which its caller passes to `RpcClient`. */
 
 import { KQueueyError, type Method, type PartitionKey, type WireWriter } from "@kqueuey/contract";
-import type { Requirement } from "../compatibility/requirements.ts";
 
 /** Describes one call: how to encode the request, decode the response and schedule it. */
 export interface Call<A> {
@@ -26,8 +25,8 @@ export interface Call<A> {
   readonly refusalPauseMs?: number;
   /** Whether THROTTLED ends the call, unless an earlier attempt may have taken effect. */
   readonly isOptional?: boolean;
-  /** The call is never sent to a node that does not meet this requirement. */
-  readonly requirement?: Requirement | undefined;
+  /** Names a feature of the call that nodes of the previous release would ignore. Such a node is never sent the call. */
+  readonly newFeature?: string | undefined;
   /** A timeout that starts when the call gets its permit. It applies unless the caller gave an overall timeout. */
   readonly permitTimeoutMs?: number | undefined;
   /** Set if an earlier call with the same request id may have taken effect, to the monotonic time of that call. */
@@ -41,8 +40,8 @@ export interface Call<A> {
   begin?(): void;
   /** Whether the call may be cancelled now and started again later, so that another call can use its permit. */
   mayYieldPermit?(): boolean;
-  /** Encodes the request of one attempt, for a node with the given protocol version. */
-  write(writer: WireWriter, protocolVersion: number): void;
+  /** Encodes the request of one attempt. */
+  write(writer: WireWriter): void;
   /** Decodes the response, whose payload is `bytes` from `start` on. */
   read(bytes: Uint8Array, start: number, timing: ResponseTiming): A;
   /** Called when an attempt has failed with an error that may be retried. */

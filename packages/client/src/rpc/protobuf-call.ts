@@ -14,7 +14,7 @@ import type { Call } from "./call.ts";
 export type ProtobufMethod = Exclude<SchemaMethod, "getResult">;
 
 /** What a caller may specify besides the request. By default, a call is routed by the queue that its request names. */
-export type CallOverrides = Partial<Pick<Call<unknown>, "queue" | "requirement" | "hasPermit">>;
+export type CallOverrides = Partial<Pick<Call<unknown>, "queue" | "newFeature" | "hasPermit">>;
 
 /** `mutates` cannot be inferred from the request: pausing and resuming a queue mutate, but have no request id. */
 const METHODS: Readonly<Record<ProtobufMethod, Pick<Call<unknown>, "mutates">>> = {
@@ -68,7 +68,7 @@ const METHODS: Readonly<Record<ProtobufMethod, Pick<Call<unknown>, "mutates">>> 
 export function protobufCall<M extends ProtobufMethod>(
   method: M,
   request: RpcRequestInit<M>,
-  { queue = queueOf(request), requirement, hasPermit = false }: CallOverrides = {},
+  { queue = queueOf(request), newFeature, hasPermit = false }: CallOverrides = {},
 ): Call<RpcResponse<M>> {
   const input: RpcSchema<M, "input"> = RPC[method].input;
   const output: RpcSchema<M, "output"> = RPC[method].output;
@@ -78,7 +78,7 @@ export function protobufCall<M extends ProtobufMethod>(
     queue,
     mutates: METHODS[method].mutates,
     isLongPoll: false,
-    requirement,
+    newFeature,
     hasPermit,
     write: (writer) => writer.raw(payload),
     read: (bytes, start) => fromBinary(output, bytes.subarray(start)),

@@ -93,11 +93,6 @@ export class RpcClient {
     return this.#transport.timers;
   }
 
-  /** The highest feature level that the cluster has reported. */
-  get featureLevel(): number {
-    return this.#pool.featureLevel;
-  }
-
   get knowsSeveralNodes(): boolean {
     return this.#pool.knowsSeveralNodes;
   }

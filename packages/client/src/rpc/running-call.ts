@@ -13,14 +13,15 @@ import {
   hasReason,
   KQueueyError,
   METHOD,
+  PROTOCOL_VERSION,
   REQUEST_ID_WINDOW_MS,
 } from "@kqueuey/contract";
 import type { Transport } from "../api/transport.ts";
 import { whenAborted } from "../async/abort-listeners.ts";
 import { noop } from "../async/noop.ts";
-import { unmetRequirementError } from "../compatibility/requirements.ts";
 import type { Connection, ResponseSink } from "../connections/connection.ts";
 import type { Pool } from "../connections/pool.ts";
+import { unsupportedFeatureError } from "../connections/supported-nodes.ts";
 import { type Call, cancelled, type ResponseTiming } from "./call.ts";
 import type { LongPoll } from "./long-poll-scheduler.ts";
 import type { StuckCall, StuckCalls } from "./stuck-calls.ts";
@@ -276,7 +277,7 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
       this.#onAbort();
       return;
     }
-    const { queue, method, partitionKey, requirement, mayDelayReconnect } = this.#call;
+    const { queue, method, partitionKey, newFeature, mayDelayReconnect } = this.#call;
     const connection = this.#pool.pick(queue, avoid, partitionKey, mayDelayReconnect);
     if (connection === undefined) {
       const rejection = this.#pool.configurationError();
@@ -290,18 +291,14 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
       return;
     }
     this.#cancelWait = noop;
-    if (requirement !== undefined && connection.protocolVersion < requirement.protocolMin) {
-      this.fail(unmetRequirementError(requirement, connection.url));
+    if (newFeature !== undefined && connection.protocolVersion < PROTOCOL_VERSION) {
+      this.fail(unsupportedFeatureError(newFeature, connection.url));
       return;
     }
     this.#connection = connection;
     let id: number | undefined;
     try {
-      id = connection.request(
-        method,
-        (writer) => this.#call.write(writer, connection.protocolVersion),
-        this,
-      );
+      id = connection.request(method, (writer) => this.#call.write(writer), this);
     } catch (error) {
       this.fail(KQueueyError.from(error));
       return;

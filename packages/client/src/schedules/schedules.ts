@@ -20,7 +20,6 @@ import type {
   SchedulePage,
 } from "../api/schedule-types.ts";
 import type { CallOptions } from "../api/types.ts";
-import { UNIQUE_SLOTS } from "../producer/job-options.ts";
 import { rejectMessageOptions, toOutgoingMessage } from "../producer/outgoing-message.ts";
 import { toProtobufMessage } from "../producer/protobuf-message.ts";
 import { knownOutcome } from "../rpc/known-outcome.ts";
@@ -76,10 +75,9 @@ export class Schedules {
       onlyIfMissing: options.onlyIfMissing ?? false,
       ...this.#calls.head(),
     };
-    const requirement = request.definition.message?.job?.uniqueSlot ? UNIQUE_SLOTS : undefined;
     if ("isPaused" in definition && definition.isPaused !== undefined)
       await this.#checkIsPaused(name, Boolean(definition.isPaused), options);
-    const response = await this.#calls.execute("putSchedule", request, options, requirement);
+    const response = await this.#calls.execute("putSchedule", request, options);
     return {
       outcome: knownOutcome(response.outcome, ["created", "updated", "unchanged"]),
       schedule: response.schedule && scheduleOf(response.schedule),

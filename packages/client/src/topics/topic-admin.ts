@@ -22,7 +22,6 @@ import type {
   UpdateTopicOptions,
 } from "../api/topic-types.ts";
 import type { CallOptions } from "../api/types.ts";
-import { requires } from "../compatibility/requirements.ts";
 import { knownOutcome } from "../rpc/known-outcome.ts";
 import type { ProtobufMethod } from "../rpc/protobuf-call.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
@@ -183,10 +182,7 @@ export class TopicAdmin {
     request: RpcRequestInit<M>,
     options: CallOptions,
   ): Promise<RpcResponse<M>> {
-    return this.#admin.exchange(method, request, options, {
-      queue: "",
-      requirement: requires("topics"),
-    });
+    return this.#admin.exchange(method, request, options, { queue: "" });
   }
 }
 

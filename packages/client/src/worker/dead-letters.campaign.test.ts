@@ -1,23 +1,16 @@
-/**
- * Tests dead-lettering by a worker: on current clusters, which move the message atomically, and on older clusters,
- * where the client sends a copy and deletes the original.
- */
+/** Tests dead-lettering by a worker. */
 import { DeleteQueueCommand, GetQueueUrlCommand, SQSClient } from "@aws-sdk/client-sqs";
 import { expect, test } from "vitest";
-import { atFeatureLevel } from "../../test/older-transport.ts";
 import type { StandardSchema } from "../api/standard-schema.ts";
 import type { WorkOptions } from "../api/types.ts";
 import { DeliveredMessage } from "../consumer/delivered-message.ts";
-import { createClient, DeadLetter } from "../index.ts";
+import { DeadLetter } from "../index.ts";
 import { startTestCluster } from "../testing/index.ts";
 import { DeadLetters } from "./dead-letters.ts";
 
-async function start({ maximumReceives = 5, isOld = false } = {}) {
+async function start({ maximumReceives = 5 } = {}) {
   const kq = await startTestCluster();
-  const { endpoints, transport } = kq;
-  const client = isOld
-    ? createClient({ endpoints, transport: atFeatureLevel(transport, 0) })
-    : kq.client();
+  const client = kq.client();
   await client.createQueue("dead");
   const deadLetter = { queue: "dead", maximumReceives };
   await client.createQueue("jobs", { attributes: { deadLetter } });
@@ -78,61 +71,6 @@ test("if the dead-letter queue was deleted, a DeadLetter is retried with backoff
   await kq.advance("500ms");
   expect(errors.length).toBe(4);
   await worker.stop();
-  await kq.stop();
-});
-
-test("on an older cluster, the dead letter is a copy with reason, source and attempt attributes", async () => {
-  const { kq, client, jobs, dead } = await start({ isOld: true });
-  await jobs.send({ body: "x", attributes: { colour: "red", bytes: new Uint8Array([1, 2]) } });
-  const errors: unknown[] = [];
-  const worker = jobs.work(
-    ({ receiveCount }) => {
-      if (receiveCount === 1) throw new Error("not yet");
-      throw new DeadLetter("no such colour");
-    },
-    { onError: (error) => errors.push(error) },
-  );
-  await kq.until(async () => (await client.describeQueue("dead")).available === 1);
-  await worker.stop();
-  expect(await client.describeQueue("jobs")).toMatchObject({ available: 0, inFlight: 0 });
-  const [letter] = await dead.receive();
-  expect(letter?.text).toBe("x");
-  expect(letter?.deadLetterSource).toBe("jobs");
-  expect(letter?.lastError).toBe("no such colour");
-  expect(letter?.attributes).toEqual({
-    colour: "red",
-    bytes: new Uint8Array([1, 2]),
-    DeadLetterReason: "no such colour",
-    DeadLetterSource: "jobs",
-    DeadLetterAttempts: "2",
-  });
-  expect(errors.map(String)).toEqual(["Error: not yet", "DeadLetter: no such colour"]);
-  expect(worker.stats()).toMatchObject({ completed: 0, failed: 2 });
-  await client.close();
-  await kq.stop();
-});
-
-test("on an older cluster, a message that is redelivered after its dead-letter copy was stored is not copied twice", async () => {
-  const { kq, client, jobs, dead } = await start({ isOld: true });
-  await jobs.send("x");
-  const receipts: string[] = [];
-  const worker = jobs.work(
-    async (message) => {
-      receipts.push(message.receiptHandle);
-      // Simulate a worker that died after storing the copy, so that the message is redelivered.
-      if (message.receiveCount === 1) await jobs.release([message.receiptHandle]);
-      throw new DeadLetter(`attempt ${message.receiveCount}`);
-    },
-    { onError: () => undefined },
-  );
-  await kq.until(async () => {
-    const { available, inFlight } = await client.describeQueue("jobs");
-    return receipts.length > 1 && available + inFlight === 0;
-  });
-  await worker.stop();
-  const letters = await dead.receive({ maxMessages: 10 });
-  expect(letters.length).toBe(1);
-  await client.close();
   await kq.stop();
 });
 
@@ -221,13 +159,11 @@ test("after a failed policy lookup, the next dead letter looks up the policy aga
   let hasLeader = false;
   const letters = new DeadLetters("jobs", {
     timers: kq.transport.timers,
-    featureLevel: () => 2,
     describe: (queue) =>
       hasLeader ? client.describeQueue(queue) : Promise.reject(new Error("no leader")),
-    send: () => Promise.resolve(),
   });
   await expect(letters.prepare(message, "no good")).rejects.toThrow("no leader");
   hasLeader = true;
-  expect(await letters.prepare(message, "no good")).toBe("final");
+  await expect(letters.prepare(message, "no good")).resolves.toBeUndefined();
   await kq.stop();
 });

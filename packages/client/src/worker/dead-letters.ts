@@ -1,24 +1,17 @@
 /**
- * Moves a message to the dead-letter queue at a handler's request. Normally the client sends a "final" release, and the
- * cluster moves the message atomically, together with the reason.
- *
- * If the cluster is too old for final releases, the client sends a copy with the reason to the dead-letter queue and
- * then deletes the original. The copy's deduplication key is derived from the message id, so retries store the copy
- * only once.
+ * Moves a message to the dead-letter queue at a handler's request. The client sends a "final" release, and the cluster
+ * moves the message atomically, together with the reason.
  */
 
 import { KQueueyError } from "@kqueuey/contract";
 import type { DeadLetterPolicy } from "../api/attribute-types.ts";
-import type { AttributeValue, NewMessage } from "../api/new-message.ts";
 import type { QueueDescription } from "../api/queue-types.ts";
 import type { Timers } from "../api/transport.ts";
 import type { WorkOptions } from "../api/types.ts";
-import { offers } from "../compatibility/feature-levels.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { storedReason } from "../failures/failure-text.ts";
 
 const NO_REASON = "no reason given";
-const ATTRIBUTES_MAX = 10;
 /** How long the cached dead-letter policy may be used: one minute in `isLastAttempt`, and five seconds in `prepare`. */
 const POLICY_MAX_AGE_MS = 60_000;
 const POLICY_FRESH_AGE_MS = 5_000;
@@ -48,14 +41,8 @@ export class DeadLetter extends Error {
 /** The client operations that dead-lettering needs. */
 export interface DeadLettersDeps {
   readonly timers: Timers;
-  /** Returns the feature level that all nodes of the cluster support. */
-  featureLevel(): number;
   describe(queue: string): Promise<Pick<QueueDescription, "attributes">>;
-  send(queue: string, message: NewMessage): Promise<unknown>;
 }
-
-/** How to finish dead-lettering: `final` needs a final release, and `copied` needs the original to be deleted. */
-type DeadLetterMethod = "final" | "copied";
 
 /** Caches one queue's dead-letter policy and prepares its messages for dead-lettering. */
 export class DeadLetters {
@@ -86,23 +73,18 @@ export class DeadLetters {
    * Prepares to dead-letter a message. Rejects if there is no dead-letter queue, in which case the worker retries the
    * message.
    */
-  async prepare(message: DeliveredMessage, reason: string): Promise<DeadLetterMethod> {
+  async prepare(message: DeliveredMessage, reason: string): Promise<void> {
     await this.#refreshPolicy(POLICY_FRESH_AGE_MS);
     const deadLetter = this.#policy;
     if (deadLetter === undefined) {
       const text = `${this.#queue} has no dead-letter queue: configure one with setQueueAttributes`;
       throw new KQueueyError("INVALID_ATTRIBUTE", text);
     }
-    if (!offers(this.#deps.featureLevel(), "finalRelease")) {
-      await this.#deps.send(deadLetter.queue, copyOf(message, reason));
-      return "copied";
-    }
     // If the dead-letter queue was deleted, a final release redelivers the message at once, and the handler would fail
     // again in an endless loop. So when a message comes back with the same reason, check that the dead-letter queue
     // exists.
     const wasRedelivered = message.receiveCount > 1 && message.lastError === finalReason(reason);
     if (wasRedelivered) await this.#checkExists(deadLetter.queue);
-    return "final";
   }
 
   async #checkExists(queue: string): Promise<void> {
@@ -153,27 +135,4 @@ export function deadLetterReason(
 /** Returns a reason in the form in which the cluster stores it. */
 export function finalReason(reason: string): string {
   return storedReason(reason) || NO_REASON;
-}
-
-function copyOf(message: DeliveredMessage, reason: string): NewMessage {
-  const attributes = new Map<string, AttributeValue>();
-  // The message's own attributes take precedence, because it could not be reprocessed without them.
-  for (const { name, type, value } of message.typedAttributes)
-    attributes.set(name, { type, value });
-  const metadata: [string, AttributeValue][] = [
-    ["DeadLetterReason", finalReason(reason)],
-    ["DeadLetterSource", message.queue],
-    ["DeadLetterAttempts", { type: "Number", value: `${message.receiveCount}` }],
-  ];
-  for (const [name, value] of metadata) {
-    if (attributes.has(name) || attributes.size < ATTRIBUTES_MAX) attributes.set(name, value);
-  }
-  const { originalBody: body, traceHeader, groupId, id } = message;
-  return {
-    body,
-    attributes: Object.fromEntries(attributes),
-    traceHeader,
-    groupId,
-    deduplicationId: `dead-${id}`,
-  };
 }

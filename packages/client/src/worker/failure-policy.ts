@@ -3,11 +3,10 @@
  * throws or returns an invalid value, the error is reported, and the default delay or no text is used.
  */
 
-import { JOB_LIMITS, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
+import { JOB_LIMITS, KQueueyError } from "@kqueuey/contract";
 import type { Message } from "../api/types.ts";
 import type { CallerContext } from "../async/caller-context.ts";
 import { warnIfRejected } from "../async/warning.ts";
-import { featureLevelError, offers, UPGRADE_ADVICE } from "../compatibility/feature-levels.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { stackFrames, storedReason } from "../failures/failure-text.ts";
 import { Postpone } from "../failures/postpone.ts";
@@ -29,23 +28,15 @@ export class FailurePolicy {
   readonly #settings: FailureSettings;
   readonly #context: CallerContext;
   readonly #report: (error: unknown, message: Message) => void;
-  readonly #featureLevel: () => number;
 
   constructor(
     settings: FailureSettings,
     context: CallerContext,
     report: (error: unknown, message: Message) => void,
-    featureLevel: () => number,
   ) {
-    this.#featureLevel = featureLevel;
     this.#settings = settings;
     this.#context = context;
     this.#report = report;
-  }
-
-  /** Whether the queue's retry policy, if it has one, chooses the delay after an ordinary failure. */
-  get usesRetryPolicy(): boolean {
-    return !this.#settings.hasOwnRetryDelays && offers(this.#featureLevel(), "retryPolicy");
   }
 
   /** Returns how to release a message whose handler failed with `error`. */
@@ -54,12 +45,7 @@ export class FailurePolicy {
     const { delayMs = shared?.chosenDelayMs(error), holdGroupMs = 0 } = requestOf(error) ?? {};
     if (Postpone.is(error)) {
       const holds = holdGroupMs > 0 && message.groupId !== undefined;
-      if (offers(this.#featureLevel(), "postpone"))
-        return { postpone: true, ms: error.delayMs, holdGroupMs: holds ? holdGroupMs : undefined };
-      this.#report(
-        featureLevelError("postpone", "postponing a message without using an attempt"),
-        message,
-      );
+      return { postpone: true, ms: error.delayMs, holdGroupMs: holds ? holdGroupMs : undefined };
     }
     const ms = this.#delayOf(message, error, delayMs ?? (shared && message.leaseMs));
     const failure = this.#textOf(message, error);
@@ -67,7 +53,7 @@ export class FailurePolicy {
       ms,
       failure,
       stack: failure !== undefined && message.mayStoreStack() ? stackFrames(error) : undefined,
-      usesRetryPolicy: delayMs === undefined && this.usesRetryPolicy,
+      usesRetryPolicy: delayMs === undefined && !this.#settings.hasOwnRetryDelays,
       holdGroupMs: holdGroupMs > 0 && this.#canHold(message) ? holdGroupMs : undefined,
       hasCrashed: applicationCrashes?.isCrash(error) && message.grant?.requiresClaims,
     };
@@ -81,15 +67,9 @@ export class FailurePolicy {
 
   /** Reports a hold that is impossible. The message is then retried without it. */
   #canHold(message: DeliveredMessage): boolean {
-    const hasHolds = offers(this.#featureLevel(), "groupHolds");
-    if (hasHolds && message.groupId !== undefined) return true;
-    const error = hasHolds
-      ? new KQueueyError(
-          "INVALID_ARGUMENT",
-          "holdGroupMs has no effect, because the message has no groupId",
-        )
-      : featureLevelError("groupHolds", "holdGroupMs");
-    this.#report(error, message);
+    if (message.groupId !== undefined) return true;
+    const text = "holdGroupMs has no effect, because the message has no groupId";
+    this.#report(new KQueueyError("INVALID_ARGUMENT", text), message);
     return false;
   }
 
@@ -111,9 +91,7 @@ export class FailurePolicy {
   }
 
   #delayOf(message: DeliveredMessage, error: unknown, chosenMs: number | undefined): number {
-    const { max } = offers(this.#featureLevel(), "longRetryDelays")
-      ? JOB_LIMITS.retryDelayMs
-      : RELAXED_LIMITS.delayMs;
+    const { max } = JOB_LIMITS.retryDelayMs;
     try {
       const requested: unknown =
         chosenMs ?? this.#context.run(this.#settings.retryDelayMs, message, error);
@@ -143,10 +121,8 @@ function requestOf(error: unknown): Pick<RetryLater, "delayMs" | "holdGroupMs"> 
 }
 
 function shortenedDelayError(requestedMs: number, maxMs: number): KQueueyError {
-  const advice =
-    maxMs < JOB_LIMITS.retryDelayMs.max ? UPGRADE_ADVICE : "send a new message with delayMs";
   const text =
     `retryDelayMs returned ${requestedMs}, but a retry can be delayed by at most ${maxMs} ms, so the message is ` +
-    `retried after that time: to wait longer, ${advice}`;
+    "retried after that time: to wait longer, send a new message with delayMs";
   return new KQueueyError("INVALID_ARGUMENT", text);
 }

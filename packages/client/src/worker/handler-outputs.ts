@@ -11,8 +11,6 @@ import {
 import type { NewMessage } from "../api/new-message.ts";
 import type { Timers } from "../api/transport.ts";
 import type { Turn } from "../async/turns.ts";
-import { offers } from "../compatibility/feature-levels.ts";
-import { warnProgressUnsupported } from "../compatibility/progress-warning.ts";
 import type { DeliveredMessage, JobHandler } from "../consumer/delivered-message.ts";
 import type { Receipts } from "../consumer/receipts.ts";
 import { truncateFailure } from "../failures/failure-text.ts";
@@ -58,8 +56,6 @@ export interface HandlerOutputsDeps {
   readonly timers: Timers;
   readonly tracing: Tracing | undefined;
   readonly renewalThread: RenewalThread | undefined;
-  /** Returns the feature level that all nodes of the cluster support. */
-  featureLevel(): number;
 }
 
 /** A handler that has started, as `HandlerOutputs` sees it. */
@@ -125,12 +121,8 @@ export class HandlerOutputs {
   /** Records progress for the next lease renewal. */
   progress({ message }: RunningHandler, text: string): void {
     if (typeof text !== "string") throw invalidValue("the progress", text, "a string");
-    if (offers(this.#deps.featureLevel(), "progress")) {
-      // Progress has the same size limit as a failure reason.
-      this.#leases.setProgress(message, truncateFailure(text));
-      return;
-    }
-    warnProgressUnsupported();
+    // Progress has the same size limit as a failure reason.
+    this.#leases.setProgress(message, truncateFailure(text));
   }
 
   /** Encodes a result if a sender may want it. A value that cannot be stored is replaced by the reason for that. */
@@ -140,7 +132,7 @@ export class HandlerOutputs {
       return { result: encodeResult(value) };
     } catch (error) {
       if (!message.isResultOptional) this.#report(omittedResultError(error), message);
-      return omittedResult(errorMessage(error), this.#deps.featureLevel());
+      return omittedResult(errorMessage(error));
     }
   }
 

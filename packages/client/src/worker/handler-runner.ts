@@ -297,11 +297,9 @@ export class HandlerRunner {
   #deadLetter(running: ActiveHandler, reason: string, cause: unknown): void {
     const { message } = running;
     this.#deps.deadLetters.prepare(message, reason).then(
-      (method) => {
-        if (method === "final") {
-          this.#deps.releaser.removeFromGroup(message);
-          this.#deps.settlements.deadLetter(message, finalReason(reason));
-        } else this.#deps.settlements.tombstone(message, running.abortReason === undefined);
+      () => {
+        this.#deps.releaser.removeFromGroup(message);
+        this.#deps.settlements.deadLetter(message, finalReason(reason));
         this.#deps.ended(running);
       },
       (error: unknown) => {

@@ -1,6 +1,6 @@
 /** Tests shutdowns on a cluster that does not count interruptions. packages/stack/test/endings has the other cases. */
 import { expect, onTestFinished, test } from "vitest";
-import { atFeatureLevel } from "../../test/older-transport.ts";
+import { withWelcome } from "../../test/older-transport.ts";
 import type { MessageHandler } from "../api/queue-handle-types.ts";
 import { noop } from "../async/noop.ts";
 import { createClient } from "../index.ts";
@@ -21,7 +21,7 @@ test.each([
   async ({ ending, attempts, lastAttempt }) => {
     const kq = await startTestCluster();
     onTestFinished(() => kq.stop());
-    const transport = atFeatureLevel(kq.transport, 9);
+    const transport = withWelcome(kq.transport, { featureLevel: 9 });
     const client = createClient({ endpoints: kq.endpoints, transport });
     await client.createQueue("q", { attributes: { attempts, visibilityTimeoutMs: 5_000 } });
     const queue = client.queue("q");

@@ -7,7 +7,6 @@
  * - its claim, if it needs one, is confirmed. A claim occupies the handler's slot. A batch makes its own claims.
  */
 import type { Timers } from "../api/transport.ts";
-import { offers } from "../compatibility/feature-levels.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import type { Receipts } from "../consumer/receipts.ts";
 import type { Pacing } from "../consumer/receiver.ts";
@@ -32,8 +31,6 @@ interface JobStarterDeps {
   /** Returns a number in [0, 1). */
   random(): number;
   pacing(): Pacing;
-  /** Returns the feature level that all nodes of the cluster support. */
-  featureLevel(): number;
   hasFreeSlot(): boolean;
   /** Whether the message must wait until the cluster has confirmed earlier jobs. */
   isBehind(message: DeliveredMessage): boolean;
@@ -131,8 +128,7 @@ export class JobStarter {
     const turn = isSuspect
       ? message.turn
       : (deps.applicationCrashes?.turnOf(message) ?? message.turn);
-    if (turn === undefined || !offers(deps.featureLevel(), "postpone")) return 0;
-    return takeTurn(message, turn, deps);
+    return turn === undefined ? 0 : takeTurn(message, turn, deps);
   }
 
   #claim(message: DeliveredMessage): void {

@@ -4,7 +4,6 @@ import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { Message, MessagesOptions } from "../api/types.ts";
 import { whenAborted } from "../async/abort-listeners.ts";
 import { noop } from "../async/noop.ts";
-import { offers } from "../compatibility/feature-levels.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { LeaseManager } from "../leases/lease-manager.ts";
 import { withDeadline } from "../rpc/with-deadline.ts";
@@ -120,7 +119,7 @@ class Fetcher implements LeaseOwner {
     this.#error ??= new KQueueyError("CANCELLED", "the client was closed");
     this.#abort.abort();
     for (const message of this.#prefetched.clear()) this.#release(message);
-    if (this.#current?.settled === false && offers(this.#deps.featureLevel(), "interruptions"))
+    if (this.#current?.settled === false && this.#deps.countsInterruptions())
       flagStopping(this.#deps.receipts, this.#current);
   }
 

@@ -24,7 +24,6 @@ import type {
 import { whenAborted } from "../async/abort-listeners.ts";
 import { CallerContext } from "../async/caller-context.ts";
 import { noop } from "../async/noop.ts";
-import { offers } from "../compatibility/feature-levels.ts";
 import { DeliveredMessage } from "../consumer/delivered-message.ts";
 import type { Leased } from "../consumer/lease-batch.ts";
 import type { Receipts } from "../consumer/receipts.ts";
@@ -77,6 +76,8 @@ export interface WorkerDeps
   readonly clientLoad: ClientLoad;
   /** Whether the client has been closed, after which every call fails. */
   isClosed(): boolean;
+  /** Whether the cluster counts the interruptions of a job. */
+  countsInterruptions(): boolean;
 }
 
 /** The implementation of `WorkerHandle`. */
@@ -138,12 +139,7 @@ export class QueueWorker implements WorkerHandle {
     });
     this.#claims = new Claims(deps, this.#leases, report);
     this.#starvation = new Starvation(deps.timers);
-    this.#failurePolicy = new FailurePolicy(
-      { ...this.#settings, shared },
-      this.#context,
-      report,
-      deps.featureLevel,
-    );
+    this.#failurePolicy = new FailurePolicy({ ...this.#settings, shared }, this.#context, report);
     this.#settlements = this.#createSettlements();
     this.#waiting = this.#createBuffer();
     this.#shutdown = this.#createShutdown();
@@ -233,11 +229,8 @@ export class QueueWorker implements WorkerHandle {
       blockedMaxMs: this.#settings.blockedMaxMs,
       shortensLeases: this.#settings.visibilityTimeoutMs === undefined,
       shared,
-      usesRetryPolicy: () => this.#failurePolicy.usesRetryPolicy,
-      cancellations: {
-        isSupported: () => offers(this.#deps.featureLevel(), "cancelRunning"),
-        cancelled: (message) => this.#running.cancel(message),
-      },
+      usesRetryPolicy: !this.#settings.hasOwnRetryDelays,
+      cancelled: (message) => this.#running.cancel(message),
     });
   }
 
@@ -563,7 +556,7 @@ export class QueueWorker implements WorkerHandle {
     if (this.#shutdown.hasBegun) return;
     this.#endSignal();
     this.#poller.stop();
-    const countsInterruptions = offers(this.#deps.featureLevel(), "interruptions");
+    const countsInterruptions = this.#deps.countsInterruptions();
     this.#shutdown.begin(this.#settings.stopTimeoutMs, countsInterruptions);
     this.#releaseWaiting();
     if (countsInterruptions) this.#stopping.flag(this.#running.all);

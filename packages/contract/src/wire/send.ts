@@ -119,7 +119,7 @@ export function encodePackedSendRequest(
     readonly queue: string;
     readonly bodies: readonly (Uint8Array | string)[];
     readonly bodyBytes: Uint32Array;
-    /** One element per body. The node must support `METADATA_PROTOCOL_VERSION`. */
+    /** One element per body. */
     readonly metadata?: readonly MetadataInput[] | undefined;
     readonly omitSuccesses: boolean;
     readonly requestId: string;

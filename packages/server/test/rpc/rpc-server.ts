@@ -98,7 +98,7 @@ export async function startRpcServer(
     faults,
     refusals,
     leaderUrl: undefined,
-    featureLevel: 6,
+    featureLevel: 9,
     async [Symbol.asyncDispose]() {
       await stream.stop(0);
       await listener.stop(0);

@@ -12,6 +12,7 @@ import {
   type HotReceiveRequest,
   METHOD,
   type Method,
+  PROTOCOL_VERSION_MIN,
   STREAM_PATH,
   StreamHelloSchema,
   WireWriter,
@@ -77,7 +78,7 @@ export class TestClient {
 
   async hello(
     versions: { readonly protocolVersion: number; readonly protocolVersionMin: number } = {
-      protocolVersion: 1,
+      protocolVersion: PROTOCOL_VERSION_MIN,
       protocolVersionMin: 1,
     },
     clusterId?: string,

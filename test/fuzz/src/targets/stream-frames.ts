@@ -2,7 +2,13 @@
 
 import { setImmediate as turn } from "node:timers/promises";
 import { create, toBinary } from "@bufbuild/protobuf";
-import { FRAME_KIND, METHOD, STREAM_PATH, StreamHelloSchema } from "@kqueuey/contract";
+import {
+  FRAME_KIND,
+  METHOD,
+  PROTOCOL_VERSION,
+  STREAM_PATH,
+  StreamHelloSchema,
+} from "@kqueuey/contract";
 import { WebSocket } from "ws";
 import { Decisions } from "../decisions.ts";
 import { numberBytes } from "../mutate.ts";
@@ -77,7 +83,10 @@ function samplesOf(methods: readonly RpcSample[]): readonly Uint8Array[] {
 }
 
 function helloPayload(): Uint8Array {
-  const hello = create(StreamHelloSchema, { protocolVersion: 1, protocolVersionMin: 1 });
+  const hello = create(StreamHelloSchema, {
+    protocolVersion: PROTOCOL_VERSION,
+    protocolVersionMin: 1,
+  });
   return toBinary(StreamHelloSchema, hello);
 }
 

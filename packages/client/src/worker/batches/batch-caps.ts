@@ -5,7 +5,7 @@
  * However workers regroup them, N messages need fewer than 2N calls. Give a message with the cap c a budget of 2 - 1/c
  * calls. The s messages of a call then have at least 2s - 1, which pays for that call and the budgets of its halves.
  *
- * The cluster stores the caps, except below feature level 8 and when memory is short. A worker therefore also
+ * The cluster stores the caps, except when memory is short. A worker therefore also
  * remembers those that it has set, and the bound then holds for each worker.
  */
 

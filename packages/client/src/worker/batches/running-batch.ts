@@ -8,7 +8,6 @@
  */
 
 import { noop } from "../../async/noop.ts";
-import { offers } from "../../compatibility/feature-levels.ts";
 import type { Receipts } from "../../consumer/receipts.ts";
 import { Postpone } from "../../failures/postpone.ts";
 import type { Claims } from "../claims.ts";
@@ -36,8 +35,6 @@ export interface RunningBatchDeps extends BatchCallDeps {
   readonly receipts: Pick<Receipts, "flush" | "completions">;
   /** Whether the worker is stopping, paused or stuck, so that no call may start. */
   isSuspended(): boolean;
-  /** Returns the feature level that all nodes of the cluster support. */
-  featureLevel(): number;
   /** Called when a batch has freed its slot. */
   ended(): void;
 }
@@ -156,7 +153,7 @@ export class RunningBatch {
 
   /** Resolves when the messages that need another call are back in the queue. */
   async #returnUndecided(call: BatchCall): Promise<void> {
-    const { runner, featureLevel } = this.#deps;
+    const { runner } = this.#deps;
     const { caps } = this.#shared;
     const undecided: BatchMember[] = [];
     for (const member of call.members) {
@@ -171,14 +168,11 @@ export class RunningBatch {
     }
     if (undecided.length === 0) return;
     const delays = this.#delaysOf(undecided, call);
-    const canPostpone = offers(featureLevel(), "postpone");
-    if (!canPostpone) await this.#wait(Math.max(...delays));
     undecided.forEach((member, at) => {
       const [ms, batchCap] = [delays[at] ?? 0, nextCap(at, undecided.length, call)];
       caps.set(member.message, batchCap);
       if (at === 0 && ms === 0) caps.expected = batchCap;
-      if (canPostpone) runner.repeat(member, { postpone: true, ms, batchCap });
-      else runner.skip(member);
+      runner.repeat(member, { postpone: true, ms, batchCap });
     });
     await Promise.all(undecided.map(({ ended }) => ended));
   }

@@ -41,8 +41,11 @@ export function fromStored(
 }
 
 /**
- * Returns the job attributes of a request to create a queue that differ from those of the existing queue. A queue that
- * an earlier release has created keeps its default burst of one second's worth, and still equals the same request.
+ * Returns the job attributes of a request to create a queue that differ from those of the existing queue.
+ *
+ * A queue that a release up to 1.3.0 created without a burst has stored the default of that time, which is one second's
+ * worth. It still equals the same request, because a program that creates its queues at every start would otherwise
+ * fail with QUEUE_EXISTS after the upgrade.
  */
 export function differingJobAttributes(
   current: Parameters<typeof differingAttributes>[0] & {

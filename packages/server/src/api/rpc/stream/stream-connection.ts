@@ -211,7 +211,7 @@ export class StreamConnection {
       this.#socket.terminate();
     } else if (idleMs >= limits.pingAfterMs) {
       this.#socket.ping();
-    } else if (this.#calls.size > 0 && this.#handshake?.acceptsHeartbeats === true) {
+    } else if (this.#calls.size > 0) {
       this.#quietSweeps += 1;
       if (this.#quietSweeps >= SWEEPS_PER_HEARTBEAT) this.#whenResponsive(this.#sendHeartbeat);
     }
@@ -270,7 +270,7 @@ export class StreamConnection {
     this.#state = "open";
     this.#sendWelcome(this.#handshake);
     // A connection on standby gets no other heartbeat, and its client must also know that the fleet is large.
-    if (this.#handshake.acceptsHeartbeats && this.#reconnectSpreadMs > 0) this.#sendHeartbeat();
+    if (this.#reconnectSpreadMs > 0) this.#sendHeartbeat();
   }
 
   #sendWelcome(handshake: StreamHandshake): void {

@@ -3,7 +3,6 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import type { StreamHello } from "@kqueuey/contract";
 import {
   FRAME_BYTES_MAX,
-  HEARTBEAT_VERSION,
   KQueueyError,
   PROTOCOL_VERSION,
   PROTOCOL_VERSION_MIN,
@@ -11,12 +10,6 @@ import {
 } from "@kqueuey/contract";
 import type { ClusterDirectory } from "../../../members/cluster-directory.ts";
 import type { StreamContext } from "./stream-context.ts";
-
-/** The first protocol version in which clients accept repeated welcome frames. */
-const REPEATED_WELCOME_VERSION = 9;
-
-/** The first protocol version whose clients use the identity and the members in a welcome frame. */
-const DIRECTORY_VERSION = 13;
 
 /** An accepted hello, and what the node has most recently announced to that client. */
 export class StreamHandshake {
@@ -49,16 +42,10 @@ export class StreamHandshake {
     this.#version = Math.min(hello.protocolVersion, PROTOCOL_VERSION);
   }
 
-  get acceptsHeartbeats(): boolean {
-    return this.#version >= HEARTBEAT_VERSION;
-  }
-
   /** Whether the client needs another welcome, because the members, the identity or the feature level have changed. */
   get isOutdated(): boolean {
-    if (this.#version < REPEATED_WELCOME_VERSION) return false;
     const { node } = this.#context;
-    const hasNewDirectory =
-      this.#version >= DIRECTORY_VERSION && node.directory?.() !== this.#announcedDirectory;
+    const hasNewDirectory = node.directory?.() !== this.#announcedDirectory;
     return hasNewDirectory || node.featureLevel() > this.#announcedLevel;
   }
 

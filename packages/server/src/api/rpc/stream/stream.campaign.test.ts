@@ -17,10 +17,10 @@ import {
   encodeTombstoneRequest,
   FRAME_KIND,
   type Frame,
-  HEARTBEAT_VERSION,
   KQueueyError,
   METHOD,
   PROTOCOL_VERSION,
+  PROTOCOL_VERSION_MIN,
   ReleaseRequestSchema,
   StreamGoAwaySchema,
   StreamWelcomeSchema,
@@ -73,7 +73,7 @@ describe("stream handshake", () => {
     expect(frame.kind).toBe(FRAME_KIND.welcome);
     expect(fromBinary(StreamWelcomeSchema, frame.bytes.subarray(frame.payloadStart))).toMatchObject(
       {
-        protocolVersion: 1,
+        protocolVersion: PROTOCOL_VERSION_MIN,
         clusterId: "memory",
         nodeId: 1,
         leaderUrl: server.url,
@@ -83,33 +83,31 @@ describe("stream handshake", () => {
     );
   });
 
-  it("a higher feature level is announced once, and only to clients that accept repeated welcomes", async () => {
-    const { client, server, connect, elapse } = await setUp();
+  it("a higher feature level is announced once", async () => {
+    const { client, server, elapse } = await setUp();
     await client.hello();
-    const newer = await connect();
-    await newer.hello({ protocolVersion: 9, protocolVersionMin: 1 });
     elapse(1_000);
-    server.featureLevel = 7;
+    server.featureLevel = 10;
     elapse(1_000);
     elapse(1_000);
-    const again = await newer.next();
+    const again = await client.next();
     expect(fromBinary(StreamWelcomeSchema, again.bytes.subarray(again.payloadStart))).toMatchObject(
-      { protocolVersion: 9, featureLevel: 7 },
+      { featureLevel: 10 },
     );
     // The next frame is the response, so no further welcome was sent.
-    for (const each of [client, newer]) {
-      each.send(1, ["x"]);
-      expect((await each.next()).kind).toBe(FRAME_KIND.response);
-    }
+    client.send(1, ["x"]);
+    expect((await client.next()).kind).toBe(FRAME_KIND.response);
   });
 
-  it("a client without a common protocol version is rejected", async () => {
+  it.each([
+    [1, PROTOCOL_VERSION_MIN - 1],
+    [PROTOCOL_VERSION + 1, PROTOCOL_VERSION + 2],
+  ])("a client with the protocol versions %i to %i is rejected", async (min, max) => {
     const { client } = await setUp();
-    const next = PROTOCOL_VERSION + 1;
-    const frame = await client.hello({ protocolVersion: next + 1, protocolVersionMin: next });
+    const frame = await client.hello({ protocolVersion: max, protocolVersionMin: min });
     expect(errorOf(frame)).toMatchObject({
       code: "UNSUPPORTED",
-      message: `the client supports protocol versions ${next} to ${next + 1}, this node 1 to ${PROTOCOL_VERSION}; upgrade the older one`,
+      message: `the client supports protocol versions ${min} to ${max}, this node ${PROTOCOL_VERSION_MIN} to ${PROTOCOL_VERSION}; upgrade the older one`,
     });
     expect(await client.closed).toBe(1002);
   });
@@ -496,30 +494,23 @@ describe("stream shutdown", () => {
 });
 
 describe("stream keep-alive", () => {
-  it("a waiting client gets heartbeats only if its protocol version has them", async () => {
-    const { client, connect, elapse } = await setUp();
-    const earlier = await connect();
-    await client.hello({ protocolVersion: HEARTBEAT_VERSION, protocolVersionMin: 1 });
-    await earlier.hello({ protocolVersion: HEARTBEAT_VERSION - 1, protocolVersionMin: 1 });
-    for (const each of [client, earlier]) {
-      each.receive(1, { waitMs: 20_000 });
-      each.receive(2, { waitMs: 0 });
-      await each.next();
-    }
+  it("a waiting client gets heartbeats", async () => {
+    const { client, elapse } = await setUp();
+    await client.hello();
+    client.receive(1, { waitMs: 20_000 });
+    client.receive(2, { waitMs: 0 });
+    await client.next();
     for (let sweep = 0; sweep < SWEEPS_PER_HEARTBEAT; sweep++) elapse(0);
     expect(await client.next()).toMatchObject({ kind: FRAME_KIND.heartbeat, requestId: 0 });
-    earlier.receive(3, { waitMs: 0 });
-    expect(await earlier.next()).toMatchObject({ kind: FRAME_KIND.response, requestId: 3 });
   });
 
   it("a node with many connections tells each new client how far to spread its reconnection", async () => {
     const { client, connect } = await setUp({ unspreadConnectionsMax: 1 });
-    const versions = { protocolVersion: HEARTBEAT_VERSION, protocolVersionMin: 1 };
-    await client.hello(versions);
+    await client.hello();
     client.receive(1, { waitMs: 0 });
     expect((await client.next()).kind).toBe(FRAME_KIND.response);
     const second = await connect();
-    await second.hello(versions);
+    await second.hello();
     expect(await second.next()).toMatchObject({ kind: FRAME_KIND.heartbeat, requestId: 2 });
   });
 

@@ -1,0 +1,31 @@
+/**
+ * Decides what the client may ask of a node. The client works with the nodes of this release and of the previous one,
+ * and no other file of the client compares feature levels.
+ */
+import { KQueueyError } from "@kqueuey/contract";
+
+/** The highest feature level of the previous release. */
+const LEVEL_MIN = 9;
+
+/** The next step in every message about something that the nodes lack. */
+export const UPGRADE_ADVICE = "upgrade all nodes, then run kqueuey cluster upgrade";
+
+/** Returns why the client cannot use a node that reports `level`, or undefined if it can. */
+export function unservedLevelReason(level: number): string | undefined {
+  if (level >= LEVEL_MIN) return undefined;
+  return `the node reports feature level ${level}, but this client needs level ${LEVEL_MIN}: ${UPGRADE_ADVICE}`;
+}
+
+/**
+ * Whether a cluster at `level` counts the interruptions of a job. If it does not, a stopping worker returns jobs
+ * without a limit, and only a last attempt that outlasts the worker is not counted.
+ */
+export function countsInterruptions(level: number): boolean {
+  return level > LEVEL_MIN;
+}
+
+/** Creates the error for a feature that the node at `url` would ignore. A current node checks the level itself. */
+export function unsupportedFeatureError(feature: string, url: string): KQueueyError {
+  const text = `the node at ${url} does not support ${feature}: ${UPGRADE_ADVICE}`;
+  return new KQueueyError("UNSUPPORTED", text, { details: { feature } });
+}
