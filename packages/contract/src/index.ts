@@ -198,7 +198,6 @@ export {
   FRAME_KIND,
   HANDSHAKE_TIMEOUT_MS,
   HEARTBEAT_INTERVAL_MS,
-  HEARTBEAT_VERSION,
   METHOD,
   methodName,
   REQUESTS_IN_FLIGHT_MAX,
@@ -232,7 +231,7 @@ export type { HotJobOptions } from "./wire/job-options.ts";
 export { jobOptionsOf } from "./wire/job-options.ts";
 export { checkMessage, REQUEST_OBJECTS_MAX } from "./wire/message-check.ts";
 export type { PackedColumn } from "./wire/metadata.ts";
-export { METADATA_PROTOCOL_VERSION, MetadataReader } from "./wire/metadata.ts";
+export { MetadataReader } from "./wire/metadata.ts";
 export type { HotPackedMessages, HotReceiptRun, PackedBodies } from "./wire/packed.ts";
 export {
   checkReceiptParts,

@@ -16,7 +16,7 @@
  * with the error CANCELLED. Messages from a receive that raced with its cancel are therefore not lost, because the
  * client releases them.
  *
- * From protocol version 21, a server that holds calls and has sent nothing for `HEARTBEAT_INTERVAL_MS` sends a
+ * A server that holds calls and has sent nothing for `HEARTBEAT_INTERVAL_MS` sends a
  * heartbeat, which saves the client a ping. In place of a request id, a heartbeat states the number of milliseconds
  * over which the server's idle clients should spread their reconnections if they lose it.
  */
@@ -37,9 +37,6 @@ export const REQUESTS_IN_FLIGHT_MAX = 1_024;
 
 /** How long the server waits for a hello, and the client for a welcome, in ms. */
 export const HANDSHAKE_TIMEOUT_MS = 5_000;
-
-/** The first protocol version in which clients accept heartbeats. */
-export const HEARTBEAT_VERSION = 21;
 
 /** The time between two heartbeats on a connection that carries nothing else, in ms. */
 export const HEARTBEAT_INTERVAL_MS = 2_550;

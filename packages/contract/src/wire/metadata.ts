@@ -12,9 +12,6 @@ import { type HotAttribute, type HotAttributeInput, isBinaryType } from "./attri
 import { decodeUtf8, malformed } from "./reader.ts";
 import type { WireWriter } from "./writer.ts";
 
-/** The first protocol version with the metadata column. An earlier node would ignore the column of a send. */
-export const METADATA_PROTOCOL_VERSION = 17;
-
 const TRACE = 1;
 /** The format's limit, which is above the number of attributes that a send accepts. */
 const ATTRIBUTES_MAX = 64;
