@@ -12,7 +12,7 @@ export interface Diagnosis {
   /** The affected queues and topics, as a short list for display. */
   readonly queues?: string | undefined;
   readonly advice?: string | undefined;
-  /** A queue that is polled but does not exist. It comes without `why`, which release 1.1 would report as a warning. */
+  /** A queue that is polled but does not exist. It comes without `why`. */
   readonly missingQueue?: string | undefined;
   /** A worker that polls `missingQueue`, if the caller may see its name. */
   readonly worker?: string | undefined;
@@ -29,7 +29,7 @@ export function formatDiagnoses(diagnoses: readonly Diagnosis[]): string {
   return diagnoses.map((diagnosis) => `${DIAGNOSIS_PREFIX}${JSON.stringify(diagnosis)}\n`).join("");
 }
 
-/** Extracts the diagnoses from a node's metrics. Older nodes report none, and malformed lines are skipped. */
+/** Extracts the diagnoses from a node's metrics. Malformed lines are skipped. */
 export function parseDiagnoses(metrics: string): readonly Diagnosis[] {
   return metrics.split("\n").flatMap((line) => {
     if (!line.startsWith(DIAGNOSIS_PREFIX)) return [];

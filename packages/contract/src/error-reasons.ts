@@ -1,6 +1,6 @@
 /**
- * The values of `details.reason`, which distinguish errors that share a code. Servers up to 0.5.0 send no reason, and
- * clients up to 0.5.0 ignore it, so the message of each of these errors must also keep matching its pattern.
+ * The values of `details.reason`, which distinguish errors that share a code. The admin routes report only a code and a
+ * message, so the message of each of these errors must also keep matching its pattern.
  */
 import { type ErrorCode, type ErrorDetails, KQueueyError } from "./errors.ts";
 

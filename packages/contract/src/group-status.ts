@@ -17,7 +17,7 @@ export interface GroupSummary {
   readonly isFounding: boolean;
 }
 
-/** The part of a cluster status that describes placement. Older servers report no groups. */
+/** The part of a cluster status that describes placement. */
 export interface PlacementSummary {
   readonly nodes: readonly {
     readonly id: number;

@@ -56,7 +56,7 @@ export class NodeHttp {
     const response = await this.#send(url, { headers: this.#authHeaders, signal });
     const { status, headers } = response;
     const text = await response.text();
-    // An older node sets no header, and ignores the `node` parameter.
+    // A response without the header comes from a proxy, or says that the endpoint could not reach the node.
     const isServed = headers.has(NODE_HEADER) || status === 401 || status === 403;
     return isServed ? { status, text } : undefined;
   }
@@ -75,7 +75,7 @@ export class NodeHttp {
     return this.#send(url, { headers: this.#authHeaders, signal });
   }
 
-  /** Returns the checksums of a node's key file by key name, unless the node is too old, down or withholds them. */
+  /** Returns the checksums of a node's key file by key name, unless the node is down or withholds them. */
   async keyFile(node: NodeAddress, signal: AbortSignal): Promise<Map<string, unknown> | undefined> {
     const body: unknown = await this.forward(node, { path: "/clusterz?keyFile", signal })
       .then((response) => response && JSON.parse(response.text))
@@ -98,7 +98,7 @@ export class NodeHttp {
 
   async #health(address: string, signal: AbortSignal): Promise<Response> {
     const response = await this.#send(urlAt(address, HEALTH_PATH), { headers: {}, signal });
-    // A node of an older release reports no identity.
+    // The error page of a proxy reports no identity.
     const reported = response.headers.get(CLUSTER_HEADER);
     if (reported === null || reported === (this.#identity ?? reported)) return response;
     await response.body?.cancel();

@@ -87,6 +87,6 @@ export async function deadLetterCommandOf(
 
 function listCommandOf(first: PeekedMessage | undefined): string | undefined {
   if (first?.deadLetterSource !== undefined) return `kqueuey dlq list ${first.deadLetterSource}`;
-  // On older clusters, a worker dead-letters a message by sending a copy that has this attribute.
+  // A stored dead letter from release 0.1.0 is a copy that a worker sent, and has this attribute.
   return first?.attributes["DeadLetterSource"] === undefined ? undefined : "kqueuey dlq list";
 }

@@ -53,7 +53,7 @@ export async function readOwnerRows(
   return new Map(withDeadLetterCounts(rows, rows).map((row) => [row.name, row]));
 }
 
-/** A rejection handler for details that may be unavailable, for example from an earlier version. */
+/** A rejection handler for details that may be unavailable, for example to an access key with few rights. */
 export function ignoreUnlessCancelled(error: unknown): undefined {
   if (KQueueyError.is(error) && error.code !== "CANCELLED") return undefined;
   throw error;

@@ -88,5 +88,5 @@ test("doctor shows the scrub as information, with a note if it has found corrupt
     what: expect.stringMatching(/checked all .* found since it started: 2/),
     next: expect.stringContaining("check the disk"),
   });
-  expect(checkScrub(parseMetrics(""), "a node of an earlier release")).toBeUndefined();
+  expect(checkScrub(parseMetrics(""), "a node without metrics")).toBeUndefined();
 });

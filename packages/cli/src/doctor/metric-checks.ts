@@ -26,7 +26,7 @@ export function parseMetrics(text: string): MetricLookup {
 
 /**
  * Compares the node's resident memory, heap limit and memory budget with the memory limit of its process. Returns
- * undefined for older nodes, which report no limit.
+ * undefined if the metrics lack the limit.
  */
 export function checkMemory(value: MetricLookup, where: string): Finding | undefined {
   const limit = value("kqueuey_memory_limit_bytes");

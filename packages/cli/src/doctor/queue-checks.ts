@@ -178,7 +178,7 @@ function notesOf({ diagnoses, unexamined }: Diagnoses): readonly Finding[] {
     {
       ...note,
       what,
-      next: "kqueuey top --search TEXT examines up to 50 queues, given the inspect right and feature level 9",
+      next: "kqueuey top --search TEXT examines up to 50 queues, given the inspect right",
     },
   ];
 }

@@ -27,7 +27,7 @@ export async function omitOutdatedKeys(
     .map((id) => `${source} lacks the key ${id}, which a member has`);
   const lines: string[] = [];
   for (const [id, key] of keys) {
-    // Trying a key also works with nodes of release 1.1.0, but only a checksum reveals changed rights.
+    // Trying a key also works if the nodes withhold their checksums, but only a checksum reveals changed rights.
     const statuses = await http.tryCredentials(authorizationOf({ id, ...key }), limit());
     const differs = reports.some((report) => report && report.get(id) !== accessKeyChecksum(key));
     if (differs || statuses.includes(401)) {

@@ -17,8 +17,8 @@ const RENEWAL_MS = 2_000;
 const POLL_MS = 250;
 /** The number of polls after which an unchanged lock counts as abandoned: at least eight seconds. */
 const ABANDONED_POLLS = 32;
-/** A cluster that is old or full cannot store the lock, and it must still be possible to empty its queues. */
-const CANNOT_LOCK: readonly ErrorCode[] = ["UNSUPPORTED", "LIMIT_REACHED", "STORAGE_FULL"];
+/** A cluster that is full cannot store the lock, and it must still be possible to empty its queues. */
+const CANNOT_LOCK: readonly ErrorCode[] = ["LIMIT_REACHED", "STORAGE_FULL"];
 
 /** The lock of one source queue. */
 export class QueueLock {

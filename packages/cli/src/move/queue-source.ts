@@ -5,8 +5,7 @@
  * stored never runs in the source too. The mover reads the queue in *passes* from its oldest to its newest message.
  * Once a pass has skipped a message of a FIFO group, it skips the rest of that group.
  */
-import { createHash } from "node:crypto";
-import type { ExportedMessage, ExportedPage, SendOrder } from "@kqueuey/client";
+import type { ExportedMessage, ExportedPage } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
 import type { ClusterQueue } from "./cluster-queue.ts";
 import { keyOf, type MovedMessage, timesOf } from "./message.ts";
@@ -229,8 +228,7 @@ export class QueueSource implements Source {
         key: keyOf(id, name),
         originalKey: key,
         failure,
-        order:
-          content.slot === undefined ? undefined : (order ?? orderOfHandle(handle, this.identity)),
+        order: content.slot === undefined ? undefined : order,
         handle,
         isFifo: traits.isFifo,
         content,
@@ -242,13 +240,6 @@ export class QueueSource implements Source {
   async #isPaused(): Promise<boolean> {
     return (await this.#queue.client.describeQueue(this.#queue.name)).pausedAtMs !== undefined;
   }
-}
-
-/** Nodes of release 1.0.0 export no order, but their handles end with the queue and number of the first send. */
-function orderOfHandle(handle: string, identity: string): SendOrder {
-  const [, , queue, sequence] = handle.split(".");
-  const digest = createHash("sha256").update(`${queue} ${identity}`).digest();
-  return { source: digest.readUIntLE(0, 6), sequence: Number(sequence) };
 }
 
 function takenOverError(queue: string): KQueueyError {

@@ -1,6 +1,6 @@
 /**
  * A KQueuey queue as the target of a move. A batch with slots or keys is imported, so that the cluster decides which
- * message of a slot is the newer one. Any other batch is sent, as is every batch below feature level 8.
+ * message of a slot is the newer one. Any other batch is sent.
  */
 import { randomInt, randomUUID } from "node:crypto";
 import type { ImportedMessage, ImportResult } from "@kqueuey/client";
@@ -8,7 +8,6 @@ import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { ClusterQueue } from "./cluster-queue.ts";
 import { batchesOf, delayOf, keyOf, type MovedMessage, timeToLiveOf } from "./message.ts";
 import type { QueueTraits, SideDeps, Target } from "./sides.ts";
-import { SlotCheck } from "./slot-check.ts";
 
 /** Half of a request is left for trace headers, keys and options. */
 const BATCH_LIMITS = { bytes: RELAXED_LIMITS.batchBytes.max / 2, onePerGroup: false };
@@ -25,14 +24,11 @@ export class QueueTarget implements Target {
   readonly traits: QueueTraits;
   readonly batchMax: number = RELAXED_LIMITS.batchEntries.max;
   readonly #queue: ClusterQueue;
-  readonly #deps: SideDeps;
-  readonly #slots: SlotCheck;
   readonly #outcomes = new WeakMap<MovedMessage, string>();
   readonly #copies = new Set<string>();
   /** Messages with a slot but without an order are numbered as they are read. */
   readonly #ownSource = randomInt(2 ** 48 - 1);
   #ownSequence = 0;
-  #canImport = true;
 
   constructor(queue: ClusterQueue, deps: SideDeps) {
     this.identity = queue.identity;
@@ -40,8 +36,6 @@ export class QueueTarget implements Target {
     this.urls = queue.urls;
     this.traits = queue.traits;
     this.#queue = queue;
-    this.#deps = deps;
-    this.#slots = new SlotCheck(queue);
     if (queue.description.pausedAtMs !== undefined)
       deps.notify(
         `the target ${queue.name} is paused. To deliver its messages, run: ${queue.resumeCommand}`,
@@ -59,7 +53,7 @@ export class QueueTarget implements Target {
   async write(messages: readonly MovedMessage[]): Promise<number> {
     const unsent = messages.filter((message) => !this.#outcomes.has(message));
     for (const batch of batchesOf(unsent, BATCH_LIMITS)) {
-      if (!(batch.some(needsImport) && (await this.#import(batch)))) await this.#send(batch);
+      await (batch.some(needsImport) ? this.#import(batch) : this.#send(batch));
       // A batch that is repeated after an error keeps its numbers.
       this.#ownSequence += batch.length;
     }
@@ -84,66 +78,36 @@ export class QueueTarget implements Target {
     return this.#copies.has(key);
   }
 
-  /** Returns false if the cluster cannot import messages. */
-  async #import(batch: readonly MovedMessage[]): Promise<boolean> {
-    if (!this.#canImport) return false;
+  async #import(batch: readonly MovedMessage[]): Promise<void> {
     const { client, name } = this.#queue;
-    try {
-      const results = await client.importMessages(name, this.#convert(batch));
-      for (const [at, result] of results.entries()) this.#record(batch[at], result);
-    } catch (error) {
-      if (!KQueueyError.is(error) || error.code !== "UNSUPPORTED") throw error;
-      this.#canImport = false;
-      this.#deps.notify(
-        `${name} cannot keep deduplication keys, and producers should not send to its slots during the move, because ${error.message}`,
-      );
-    }
-    return this.#canImport;
+    const results = await client.importMessages(name, this.#convert(batch));
+    for (const [at, result] of results.entries()) this.#record(batch[at], result);
   }
 
   async #send(batch: readonly MovedMessage[]): Promise<void> {
     const { client, name } = this.#queue;
-    // After an upgrade during the move, a send would report a collision as a duplicate, and the job would be lost.
-    const unique = batch.find(({ content }) => content.replace === false);
-    if (unique !== undefined) {
-      const text = `${name} cannot hold ${unique.label}, which is a unique job: upgrade all nodes, then run kqueuey cluster upgrade`;
-      throw new KQueueyError("UNSUPPORTED", text);
-    }
-    const verdicts = await this.#slots.decide(this.#convert(batch));
-    const isSent = (_: unknown, at: number): boolean =>
-      verdicts[at] === "free" || verdicts[at] === "replace";
-    const sent = batch.filter(isSent);
-    // The check may have taken some time, so the delays are computed again.
-    const messages = this.#convert(sent).map(({ importId, message }) => ({
+    const messages = this.#convert(batch).map(({ importId, message }) => ({
       ...message,
       key: importId,
     }));
     // A batch with a key is one request, in which no message overtakes a rejected one of its FIFO group.
     const batchKey = { id: randomUUID(), createdAt: new Date() };
     const options = { batchKey, failures: "return", ids: true } as const;
-    const result =
-      sent.length === 0 ? undefined : await client.queue(name).sendBatch(messages, options);
-    const { failures = [], ids = [] } = result ?? {};
+    const { failures, ids = [] } = await client.queue(name).sendBatch(messages, options);
     for (const [at, each] of ids.entries())
       if (each !== undefined)
-        this.#record(sent[at], {
+        this.#record(batch[at], {
           outcome: each.duplicate === true ? "duplicate" : "stored",
           id: each.messageId,
         });
-    const raced = verdicts
-      .filter(isSent)
-      .findIndex((verdict, at) => verdict === "free" && ids[at]?.replaced === true);
-    if (raced >= 0) throw racedError(name, sent[raced]);
     const failure = failures.find(({ error }) => error.code !== "CANCELLED") ?? failures[0];
     if (failure !== undefined) {
       const { code, message } = failure.error;
       throw new KQueueyError(
         code,
-        `${name} has rejected ${sent[failure.index]?.label}: ${message}`,
+        `${name} has rejected ${batch[failure.index]?.label}: ${message}`,
       );
     }
-    for (const [at, outcome] of verdicts.entries())
-      if (!isSent(outcome, at)) this.#record(batch[at], { outcome, id: undefined });
   }
 
   #record(message: MovedMessage | undefined, { outcome, id }: ImportResult): void {
@@ -173,9 +137,4 @@ export class QueueTarget implements Target {
 
 function needsImport({ key, originalKey = key, content }: MovedMessage): boolean {
   return originalKey !== key || content.slot !== undefined;
-}
-
-function racedError(queue: string, message: MovedMessage | undefined): KQueueyError {
-  const text = `the move has stopped, because ${message?.label} has replaced a message that had just been sent to the slot ${message?.content.slot} of ${queue}: send that message again, and upgrade the cluster or stop its producers`;
-  return new KQueueyError("INVALID_ARGUMENT", text);
 }

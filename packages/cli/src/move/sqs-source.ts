@@ -146,7 +146,7 @@ export class SqsSource implements Source {
       WaitTimeSeconds: waitSeconds,
       MessageAttributeNames: ["All"],
       MessageSystemAttributeNames: ["All"],
-      // Older servers know only this name of the parameter.
+      // Some SQS-compatible servers know only this name of the parameter.
       AttributeNames: ["All"],
     });
     const { Messages = [] } = await client.send(command).catch(explainFor(url));

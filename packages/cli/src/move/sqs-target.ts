@@ -16,7 +16,7 @@ import { callConcurrently, retryEntries, splitIntoCalls } from "./sqs-batches.ts
 import { CALLS_MAX, explainFor, openSqsQueue, type SqsQueue } from "./sqs-queue.ts";
 import { sqsContentOf, unsupportedBySqs } from "./sqs-rules.ts";
 
-/** Older servers accept 256 KiB in a batch. The rest is left for trace headers. */
+/** Some SQS-compatible servers accept only 256 KiB in a batch. The rest is left for trace headers. */
 const BATCH_BYTES_MAX = 240_000;
 
 /** The number of sent messages that the target remembers in order to detect a loop. */

@@ -22,7 +22,6 @@ import {
   messageOf,
   type OutboxRow,
   ROW_BYTES_MAX,
-  replaceOf,
 } from "./outbox-row.ts";
 
 /** The errors that the content of a batch causes, so that repeating it unchanged cannot succeed. */
@@ -63,8 +62,6 @@ export async function attemptBatch(
     const error = KQueueyError.from(thrown);
     if (hasReason(error, "batch-changed"))
       return failAsUnknown(batch, rows, "the cluster has stored an earlier form of its batch");
-    const refused = rows.map((row) => (isUnsupported(row, error) ? error : undefined));
-    if (refused.includes(error)) return settleRows(batch, rows, failWholeBatch(refused));
     if (rows.length === 1 && CONTENT_ERRORS.includes(error.code))
       return settleRows(batch, rows, [{ index: 0, error }]);
     return planRetry(batch, rows, error);
@@ -116,11 +113,6 @@ function optionErrorOf(row: OutboxRow): KQueueyError | undefined {
   return problem === undefined ? undefined : new KQueueyError("INVALID_ARGUMENT", problem);
 }
 
-/** A unique job fails on a cluster that has not been upgraded, so that it does not hold up the other rows. */
-function isUnsupported(row: OutboxRow, { code }: KQueueyError): boolean {
-  return code === "UNSUPPORTED" && replaceOf(row) === false;
-}
-
 function settleRows(
   batch: Batch,
   rows: readonly OutboxRow[],
@@ -136,7 +128,7 @@ function settleRows(
   for (const [index, row] of rows.entries()) {
     const error = errors.get(index);
     if (error === undefined) stored.push(row.id);
-    else if (CONTENT_ERRORS.includes(error.code) || isUnsupported(row, error)) {
+    else if (CONTENT_ERRORS.includes(error.code)) {
       failed.push({ id: row.id, error: describe(error) });
       if (isFifo) blockedGroups.add(row.group_id);
     } else if (!blockedGroups.has(row.group_id)) {

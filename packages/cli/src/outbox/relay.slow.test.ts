@@ -82,19 +82,6 @@ test("a batch that shrinks for a full queue keeps the order of a slot's rows", a
   });
 });
 
-test("on a cluster without unique jobs, only the rows that ask for one fail", async () => {
-  const { client, batch } = await setUpBatch();
-  vi.spyOn(client.queue("q"), "sendBatch").mockRejectedValue(
-    new KQueueyError("UNSUPPORTED", "too old"),
-  );
-  const unique = { ...rowOf("1"), slot: "s", attributes: JSON.parse('{"kqueuey.replace": false}') };
-  expect(await attemptBatch(client, batch, [unique, rowOf("2")])).toEqual({
-    stored: [],
-    failed: [{ id: "1", error: "UNSUPPORTED: too old" }],
-    remaining: ["2"],
-  });
-});
-
 test("a hundred unavailable queues hold up no other, and their batches stay in doubt", async () => {
   const { client, batch } = await setUpBatch();
   const stop = new AbortController();

@@ -20,7 +20,7 @@ import { SUCCESSOR_LAG_MAX, TRANSFER_INTERVAL_MS } from "./transfer-rules.ts";
 const IGNORE_APPENDS_MS = 2_000;
 /** An upper bound of the WAL's overhead per entry. */
 const ENTRY_BYTES = 64;
-/** The room of a full node that has not reported any, as nodes of earlier releases do not. */
+/** The room of a full node that has not reported any yet. */
 const NO_ROOM: DiskRoom = { roomBytes: 0, segmentBytes: 1 };
 
 /** Reports which disks are full. */

@@ -34,7 +34,7 @@ function appendOf(data: Uint8Array): Chunks {
   return raftFrame([{ group: GROUP, clusterTime: undefined, estimatedTime: undefined, message }]);
 }
 
-function createEnd(understands = true) {
+function createEnd(isConnected = true) {
   const sent: Uint8Array[] = [];
   const delivered: Uint8Array[] = [];
   const links = new PeerLinks({
@@ -43,7 +43,7 @@ function createEnd(understands = true) {
       random: new Prng(1),
       fragmentBytesMin: 100,
     },
-    understandsFragments: () => understands,
+    isConnected: () => isConnected,
     deliver: (_from, _channel, frame) => delivered.push(frame),
     nowMs: () => 0,
     wallMs: () => 0,
@@ -68,7 +68,7 @@ function stage(links: PeerLinks, command: Uint8Array): void {
 }
 
 describe("PeerLinks", () => {
-  test("a peer of an earlier release gets large frames unchanged", () => {
+  test("a peer that has not reported its features gets large frames unchanged", () => {
     const { links, sent } = createEnd(false);
     const frame = appendOf(bytesOf(2_000));
     links.send(PEER, "main", frame);

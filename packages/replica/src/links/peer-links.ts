@@ -1,7 +1,7 @@
 /**
  * The layer between the engine and its `Net` port that shares a slow link fairly. Small frames pass straight through.
  * Large appends, requests, responses and bulk frames are fragmented and paced, so that a small frame waits behind only
- * a few fragments. Frames to a peer on a fast link, or of an earlier release, are passed on unchanged.
+ * a few fragments. Frames to a peer on a fast link are passed on unchanged.
  *
  * - The appends of one group keep their order, and so do the forwarded sends to one queue. Any other frame may
  *   overtake a large one.
@@ -41,7 +41,8 @@ const STALL_MS_MAX = 60_000;
 /** The collaborators of {@link PeerLinks}. */
 export interface PeerLinksDeps {
   readonly ports: Pick<EnginePorts, "net" | "random" | "buffers" | "fragmentBytesMin">;
-  understandsFragments(peer: NodeId): boolean;
+  /** Returns true once the peer has reported its features on the current connection. */
+  isConnected(peer: NodeId): boolean;
   /** Passes a complete frame to the engine. */
   deliver(from: NodeId, channel: Channel, frame: Uint8Array): void;
   nowMs(): number;
@@ -100,10 +101,10 @@ export class PeerLinks implements Net {
     return true;
   }
 
-  /** Returns the current connection's state, or undefined if there is no connection or the peer reads no fragments. */
+  /** Returns the current connection's state, or undefined if there is no connection. */
   linkTo(peer: NodeId): OutgoingLink | undefined {
     const known = this.#outgoing.get(peer);
-    if (known !== undefined || !this.#deps.understandsFragments(peer)) return known;
+    if (known !== undefined || !this.#deps.isConnected(peer)) return known;
     const { net, buffers } = this.#deps.ports;
     // The features came over the peer's own connection, so only a send shows whether this direction is connected.
     if (!net.send(peer, "main", [encodeLinkFrame({ kind: "probe", id: this.#nextId() })]))

@@ -1,6 +1,6 @@
 /**
- * Keeps a node apart from peers whose release is too old for the lowest feature level that this node serves. Such a
- * peer could not read this node's log entries, and as a leader it would serve clients by the rules of an old level.
+ * Keeps a node apart from peers that are older than the previous release. Such a peer could not read this node's
+ * frames or log entries, and as a leader it might serve clients by the rules of an old level.
  */
 import { lastReleaseOf, type NodeId } from "@kqueuey/base";
 import { LEVEL_MIN } from "@kqueuey/queue";
@@ -16,6 +16,8 @@ const OLDEST_PEER_RELEASE = lastReleaseOf(LEVEL_MIN);
  * their features with at least every fourth status, and one such report may be lost.
  */
 const STATUSES_WITHOUT_FEATURES = 10;
+/** Release 1.2.0 advertises the same levels as 1.3.0, but lacks this feature and others that this node relies on. */
+const REQUIRED_FEATURE = "replay-polls";
 
 /** Names the peers that are too old, and both ways to upgrade the cluster. */
 export function describeOlderPeers(peers: readonly number[]): string {
@@ -29,14 +31,18 @@ export function describeOlderPeers(peers: readonly number[]): string {
  */
 export function isOlderPeer(bytes: Uint8Array): boolean | undefined {
   if (isStatusFrame(bytes)) return true;
-  const level = reportedLevel(bytes);
-  return level === undefined ? undefined : level < LEVEL_MIN;
+  const names = reportedFeatures(bytes);
+  return names && !isSupportedRelease(names, LEVEL_MIN);
 }
 
-function reportedLevel(bytes: Uint8Array): number | undefined {
+function reportedFeatures(bytes: Uint8Array): readonly string[] | undefined {
   const frame = isFeaturesFrame(bytes) ? decodeFrame(bytes) : undefined;
-  if (frame?.kind !== "features") return undefined;
-  return highestLevel((name) => frame.names.includes(name));
+  return frame?.kind === "features" ? frame.names : undefined;
+}
+
+function isSupportedRelease(names: readonly string[], levelMin: number): boolean {
+  const has = (name: string): boolean => names.includes(name);
+  return has(REQUIRED_FEATURE) && highestLevel(has) >= levelMin;
 }
 
 /** Decides from each peer's release which frames this node exchanges with it. */
@@ -56,8 +62,8 @@ export class ReleaseFilter {
 
   /** Records what an incoming frame shows about the peer's release, and returns true if it may be processed. */
   accepts(peer: NodeId, bytes: Uint8Array): boolean {
-    const level = reportedLevel(bytes);
-    if (level !== undefined) this.#record(peer, level >= this.#levelMin);
+    const names = reportedFeatures(bytes);
+    if (names !== undefined) this.#record(peer, isSupportedRelease(names, this.#levelMin));
     if (this.#supported.has(peer)) return true;
     if (isStatusFrame(bytes)) {
       const statuses = (this.#statuses.get(peer) ?? 0) + 1;

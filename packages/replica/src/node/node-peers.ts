@@ -70,7 +70,7 @@ export class NodePeers {
     this.#releases = new ReleaseFilter(deps.levelMin, events.log);
     this.links = new PeerLinks({
       ports: deps.ports,
-      understandsFragments: (peer) => this.features.understands(peer, "fragments"),
+      isConnected: (peer) => this.features.hasReported(peer),
       deliver: (from, channel, bytes) => {
         const frame = this.#accept(from, bytes);
         if (frame !== undefined) deps.dispatch({ from, channel }, frame);

@@ -42,7 +42,7 @@ export interface ReplicaReport {
   /** Defined if this replica is the leader and has begun to serve requests. */
   readonly leader: LeaderReport | undefined;
   readonly leaderless?: LeaderlessReport;
-  /** Set if a bug has stopped the replica. Release 1.0 ignores this flag. */
+  /** Set if a bug has stopped the replica. */
   readonly isStopped?: true;
 }
 

@@ -81,9 +81,9 @@ const HAS_ROUTE = 1;
 const MAY_BE_RETRY = 2;
 /** It is set from feature level 7, also for a queue without partitions. */
 const IS_TRANSFER = 4;
-/** It is set from feature level 8, also for a queue without partitions. */
+/** It is also set for a queue without partitions. */
 const MUST_NOT_WAIT = 8;
-/** The highest two flags are the role of a receive. They need level 9, and `replay` the feature `replay-polls`. */
+/** The highest two flags are the role of a receive. */
 const ROLE = { primary: 16, spare: 32, replay: 48 } as const;
 const ROLES = [undefined, "primary", "spare", "replay"] as const;
 const HASH_BYTES = 16;

@@ -18,9 +18,9 @@ interface JoinRequest {
   readonly token: string;
   readonly directory: string;
   readonly peerAddress: string;
-  /** Undefined if the node runs an older version. */
+  /** Undefined if the node runs a release that is too old to be admitted. */
   readonly security?: NodeSecurity | undefined;
-  /** The highest feature level that the node supports. Undefined if the node runs an older version. */
+  /** The highest feature level that the node supports. Undefined if its release is too old to be admitted. */
   readonly level?: number | undefined;
 }
 

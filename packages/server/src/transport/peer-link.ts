@@ -101,7 +101,7 @@ export class PeerLink {
   #corked = false;
   #deferrable: DeferrableFrame[] = [];
   #deferrableBytes = 0;
-  /** When the peer last sent a keepalive on this connection. Undefined if it has sent none, as with older versions. */
+  /** When the peer last sent a keepalive on this connection. Undefined until the first one. */
   #keepaliveMs: number | undefined;
 
   constructor(options: PeerLinkOptions) {
@@ -144,7 +144,7 @@ export class PeerLink {
 
   /**
    * Drops the connection, which is then redialled, if the peer has been silent since `sinceMs`. Returns true if it was
-   * dropped. A peer of an older version sends no keepalives; for such a peer `heardMs`, the time of the last data on
+   * dropped. Until the first keepalive of the connection, `heardMs`, the time of the last data on
    * its inbound connection, is used instead.
    */
   dropIfSilent(sinceMs: number, heardMs: number): boolean {

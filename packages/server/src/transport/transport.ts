@@ -24,7 +24,7 @@ const PENDING_HANDSHAKES_MAX = 64;
 const KEEPALIVE_INTERVAL_MS = 250;
 /** The interval on a quiescent node. Every version tolerates a silence of at least two seconds. */
 const QUIESCENT_KEEPALIVE_INTERVAL_MS = 900;
-/** The keepalive: one byte sent back to the dialling node. Older versions ignore it. */
+/** The keepalive: one byte sent back to the dialling node. */
 const KEEPALIVE: Uint8Array = new Uint8Array(1);
 
 /** The interval at which a frame that is still arriving is reported. */

@@ -109,21 +109,6 @@ test.each([
   expect((await own.listQueues()).queues).not.toContain("a");
 });
 
-test("a file with job settings changes nothing in a cluster that does not support them yet", async () => {
-  const { apply, spy, client } = setUpApply();
-  spy.beforeCall = (method) => {
-    if (method === "listSchedules")
-      throw new KQueueyError("UNSUPPORTED", "run kqueuey cluster upgrade");
-  };
-  const { code, err } = await apply("queues:\n  plain:\n  limited: { maxMessages: 5 }");
-  expect([code, err]).toEqual([
-    5,
-    expect.stringContaining("q.yaml:3: run kqueuey cluster upgrade"),
-  ]);
-  expect((await (await client()).listQueues()).queues).toEqual([]);
-  expect((await apply("queues:\n  plain: { maxMessages: off }")).code).toBe(0);
-});
-
 test("a failure halfway names its line and shows what was already done", async () => {
   const { apply, spy } = setUpApply();
   spy.beforeCall = (method) => {

@@ -51,7 +51,7 @@ const UNPARTITIONED = JOB_ATTRIBUTES.filter(
   ({ feature }) => feature && conflictsWithPartitions(feature),
 );
 
-/** Returns the steps in the order in which they must run. Throws CONFIG_INVALID or UNSUPPORTED. */
+/** Returns the steps in the order in which they must run. Throws CONFIG_INVALID. */
 export async function planApply(
   client: ClusterClient,
   { file, queues, topics }: Declarations,
@@ -97,15 +97,11 @@ export function namingLine(file: string, line: number): (error: unknown) => neve
 
 async function readCurrent(
   client: ClusterClient,
-  { name, attributes, schedules }: DeclaredQueue,
+  { name, schedules }: DeclaredQueue,
   signal: AbortSignal,
 ): Promise<Current> {
   const description = await client.describeQueue(name, { signal }).catch(unlessMissing);
-  const usesJobs = Object.keys(effectiveJobAttributes(attributes.jobs)).length > 0;
-  if (!usesJobs && schedules.length === 0) {
-    return { description, schedules: new Map() };
-  }
-  // On an older server without job control, this call fails, even for a queue that does not exist yet.
+  if (schedules.length === 0) return { description, schedules: new Map() };
   const listed = (await listSchedules(client, name, signal).catch(unlessMissing)) ?? [];
   return {
     description,

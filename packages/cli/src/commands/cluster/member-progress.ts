@@ -113,7 +113,7 @@ async function watchPlan(
   }
 }
 
-/** Ignores failures, because the plan only adds detail to the progress, and older servers have none. */
+/** Ignores failures, because the plan only adds detail to the progress. */
 function planIfAvailable(
   admin: ClusterAdmin,
   signal: AbortSignal,

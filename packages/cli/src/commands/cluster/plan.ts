@@ -56,8 +56,7 @@ async function clusterPlan(context: CliContext, options: PlanOptions): Promise<v
 }
 
 function renderPlan(plan: PlacementPlan): string {
-  const { hasGroups, replicas, stopped, running, next, down = [], later = [] } = plan;
-  if (!hasGroups) return "every node holds every queue, so there are no replicas to move\n";
+  const { replicas, stopped, running, next, down = [], later = [] } = plan;
   const state = stopped
     ? "the planner is stopped and restores no replicas: run kqueuey cluster plan --resume"
     : "the planner is running";

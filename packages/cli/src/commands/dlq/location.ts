@@ -88,11 +88,7 @@ export async function isDeadLetterQueue(
   const hasSource = (all: readonly { readonly deadLetterQueue?: string | undefined }[]): boolean =>
     all.some(({ deadLetterQueue }) => deadLetterQueue === queue);
   if (hasSource((await readQueueStats(client, { signal }, hasSource)).queues)) return true;
-  const subscriptions = await subscriptionsOf(client, { signal }).catch((error: unknown) => {
-    if (KQueueyError.is(error) && error.code === "UNSUPPORTED") return [];
-    throw error;
-  });
-  return hasSource(subscriptions);
+  return hasSource(await subscriptionsOf(client, { signal }));
 }
 
 /** Expands short ids among the dead letters that `dlq list` shows. Throws if one is unknown or ambiguous. */

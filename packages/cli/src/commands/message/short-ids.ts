@@ -18,7 +18,7 @@ const SHORT_ID = /^[\da-f]{8}(?:-[\da-f-]{0,26})?$/i;
 const PAGE_SIZE = 100;
 /** Limits the listing to 100,000 messages in each state. */
 const PAGES_MAX = 1_000;
-const SKIPPED: readonly ErrorCode[] = ["INVALID_ARGUMENT", "ACCESS_DENIED", "UNSUPPORTED"];
+const SKIPPED: readonly ErrorCode[] = ["INVALID_ARGUMENT", "ACCESS_DENIED"];
 
 /** Expands an id among the messages of a queue, its dead letters and its history. */
 export async function expandId(

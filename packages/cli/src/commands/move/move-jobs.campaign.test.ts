@@ -1,10 +1,10 @@
 /** Tests what `kqueuey move` does with slots, keys and a second move from its source. */
-import { type BodyMessage, type ClusterClient, KQueueyError } from "@kqueuey/client";
+import type { BodyMessage, ClusterClient } from "@kqueuey/client";
 import { expect, test } from "vitest";
 import { setUp } from "../../testing/command-line.ts";
 
 /** Creates `q`, and makes each message a dead letter of it. */
-async function withDeadLetters(messages: readonly BodyMessage[], canImport = true) {
+async function withDeadLetters(messages: readonly BodyMessage[]) {
   const cli = setUp();
   const client = await cli.client("other");
   await client.createQueue("q", { attributes: { attempts: 1 } });
@@ -12,10 +12,6 @@ async function withDeadLetters(messages: readonly BodyMessage[], canImport = tru
     await client.queue("q").send(message);
     await (await client.queue("q").receive())[0]?.release();
   }
-  cli.spy.beforeCall = (name) => {
-    if (!canImport && ["importMessages", "lockExport"].includes(name))
-      throw new KQueueyError("UNSUPPORTED", "the node is too old");
-  };
   return { cli, client };
 }
 
@@ -23,19 +19,17 @@ async function textsIn(client: ClusterClient, queue: string): Promise<unknown[]>
   return (await client.peekMessages(queue, { state: "all" })).messages.map(({ text }) => text);
 }
 
-test.each([
-  { canImport: true, report: { moved: 2, superseded: 1, remaining: 0 } },
-  { canImport: false, report: { moved: 2, remaining: 1 } },
-])(
-  "a dead letter replaces no newer message (imports: $canImport)",
-  async ({ canImport, report }) => {
-    const dead = ["a1", "b1", "b2"].map((body) => ({ body, slot: body.slice(0, 1) }));
-    const { cli, client } = await withDeadLetters(dead, canImport);
-    await client.queue("q").send({ body: "a2", slot: "a" });
-    expect(JSON.parse((await cli.run("move", "q.dead", "q", "--json")).out)).toMatchObject(report);
-    expect(await textsIn(client, "q")).toEqual(["a2", "b2"]);
-  },
-);
+test("a dead letter replaces no newer message", async () => {
+  const dead = ["a1", "b1", "b2"].map((body) => ({ body, slot: body.slice(0, 1) }));
+  const { cli, client } = await withDeadLetters(dead);
+  await client.queue("q").send({ body: "a2", slot: "a" });
+  expect(JSON.parse((await cli.run("move", "q.dead", "q", "--json")).out)).toMatchObject({
+    moved: 2,
+    superseded: 1,
+    remaining: 0,
+  });
+  expect(await textsIn(client, "q")).toEqual(["a2", "b2"]);
+});
 
 test("a message of unknown age stays in the source, and the report names it", async () => {
   const { cli, client } = await withDeadLetters([]);
@@ -49,19 +43,6 @@ test("a message of unknown age stays in the source, and the report names it", as
     ["ours"],
     ["theirs", "plain"],
   ]);
-});
-
-test("without imports, a send that races with the check of its slot fails the move", async () => {
-  const { cli, client } = await withDeadLetters([{ body: "old", slot: "s" }], false);
-  const { beforeCall } = cli.spy;
-  cli.spy.beforeCall = (...call) =>
-    call[0] === "sendBatch"
-      ? client.queue("q").send({ body: "new", slot: "s" })
-      : beforeCall(...call);
-  expect(await cli.run("move", "q.dead", "q")).toMatchObject({
-    code: 2,
-    err: expect.stringContaining("the slot s of q"),
-  });
 });
 
 test("a keyed dead letter returns to the queue that remembers its key", async () => {
@@ -104,13 +85,4 @@ test("a unique job stays in the source until its slot in the target is free", as
   await client.queue("q").cancel({ slot: "s" });
   await cli.run("move", "q.dead", "q");
   expect(await textsIn(client, "q")).toEqual(["old"]);
-});
-
-test("without imports, a unique job fails the move and stays in the source", async () => {
-  const { cli, client } = await withDeadLetters(
-    [{ body: "job", slot: "s", replace: false }],
-    false,
-  );
-  expect((await cli.run("move", "q.dead", "q")).err).toContain("which is a unique job");
-  expect(await textsIn(client, "q.dead")).toEqual(["job"]);
 });

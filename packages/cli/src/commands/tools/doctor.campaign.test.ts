@@ -209,7 +209,7 @@ test("doctor and top examine at most 50 queues, starting with those that have wo
 test("without the list of workers, doctor reports what the statistics support", async () => {
   const t = setUp();
   t.spy.stubStatus([{}]);
-  t.spy.stubs.listWorkers = () => Promise.reject(new KQueueyError("UNSUPPORTED", "too old"));
+  t.spy.stubs.listWorkers = () => Promise.reject(new KQueueyError("ACCESS_DENIED", "no right"));
   const client = await t.client("idle", "busy");
   for (const name of ["idle", "busy"]) await client.queue(name).sendBatch(["a", "b"]);
   await client.queue("busy").receive({ maxMessages: 1, visibilityTimeoutMs: 600_000 });

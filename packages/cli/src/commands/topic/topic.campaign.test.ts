@@ -170,7 +170,7 @@ test("other commands do not mention topics if there are none, or if the nodes do
     expect((await cli.run(...line.split(" "))).out).not.toMatch(/topic|subscription/i);
   }
   expect(cli.spy.methods).not.toContain("listSubscriptions");
-  cli.spy.stubs.listTopics = () => Promise.reject(new KQueueyError("UNSUPPORTED", "no topics"));
+  cli.spy.stubs.listTopics = () => Promise.reject(new KQueueyError("ACCESS_DENIED", "no right"));
   expect(await cli.run("doctor")).toMatchObject({
     code: 0,
     out: expect.not.stringContaining("topic"),

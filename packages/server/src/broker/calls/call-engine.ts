@@ -30,7 +30,7 @@ export interface CallEngine
 
 /**
  * Returns the level at which this node serves calls. Its replica of group 0 is at a lower level while a cluster starts
- * or migrates, but calls wait until that has ended, so a client must not fall back to the calls of an older server.
+ * or migrates, but calls wait until that has ended, whereas a client would skip a node that announced that level.
  */
 export function servedLevel(engine: Pick<CallEngine, "replica">): number {
   return Math.max(LEVEL_MIN, engine.replica(METADATA_GROUP)?.machine.level ?? LEVEL_MIN);

@@ -51,7 +51,7 @@ export interface ReceiptCommand {
   readonly leases: readonly LeaseReference[];
 }
 
-/** Returns an extension without its claim, which a request id does not cover in any release. */
+/** Returns an extension without its claim, because the stored checksum of a request id does not cover it. */
 function withoutClaim(entry: LeaseExtension): LeaseExtension {
   return entry.isClaim ? { ...entry, isClaim: undefined } : entry;
 }
@@ -61,7 +61,7 @@ function contentOfExtension({ runningMs: _, ...entry }: LeaseExtension): LeaseEx
   return withoutClaim(entry);
 }
 
-/** Returns a release without its crash, which a request id does not cover in any release. */
+/** Returns a release without its crash, because the stored checksum of a request id does not cover it. */
 function withoutCrash(entry: LeaseRelease): LeaseRelease {
   return entry.isCrash ? { ...entry, isCrash: undefined } : entry;
 }
@@ -189,7 +189,7 @@ function jobRelease(entries: readonly LeaseRelease[]): ReceiptAction {
   return {
     action: "releaseJobs",
     handles: entries.map((entry) => entry.receiptHandle),
-    // A retry must have the same request id on a node of the previous release, so it does not cover the batch caps.
+    // The stored checksum of a request id does not cover the batch caps.
     content: entries.map(({ batchCap: _, ...entry }) => withoutCrash(entry)),
     validate: (position) => validateJobRelease(entryAt(position)),
     encode: (writer, command, positions) => {

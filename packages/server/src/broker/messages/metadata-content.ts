@@ -1,6 +1,6 @@
 /**
- * Adds the metadata column of a packed send to its content checksum. A client repeats a packed send as individual
- * messages if the retry goes to a node of an earlier release, so the checksum must equal that of `contentOfMessages`.
+ * Adds the metadata column of a packed send to its content checksum. A request id covers the messages and not their
+ * encoding, and stored request ids have checksums of both, so the checksum must equal that of `contentOfMessages`.
  * That function checksums a JSON text, which this file writes without creating an object or a string:
  *
  *     [[null,null,null,["name","type",CRC of the value],…],…]
