@@ -42,7 +42,7 @@ export interface OutboxRow {
 }
 
 /** Returns the row's option `replace` as it is written, or undefined if the row has none. */
-export function replaceOf({ attributes }: OutboxRow): unknown {
+function replaceOf({ attributes }: OutboxRow): unknown {
   return attributes?.[REPLACE];
 }
 

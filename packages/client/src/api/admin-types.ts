@@ -178,9 +178,9 @@ export interface RemovalPlan {
 
 /** The work of the planner, which places the replicas of the Raft groups on the nodes. */
 export interface PlacementPlan {
-  /** False if the cluster has no data groups, so that every node holds every queue. */
+  /** Always true, because every cluster has data groups. */
   readonly hasGroups: boolean;
-  /** The replication factor, or 0 without data groups. */
+  /** The replication factor. */
   readonly replicas: number;
   /** True if an operator has stopped the planner. Steps in progress still finish. */
   readonly stopped: boolean;

@@ -25,7 +25,7 @@ export interface Call<A> {
   readonly refusalPauseMs?: number;
   /** Whether THROTTLED ends the call, unless an earlier attempt may have taken effect. */
   readonly isOptional?: boolean;
-  /** Names a feature of the call that nodes of the previous release would ignore. Such a node is never sent the call. */
+  /** Names a feature of the call that a node of the previous release would ignore. The call fails at such a node. */
   readonly newFeature?: string | undefined;
   /** A timeout that starts when the call gets its permit. It applies unless the caller gave an overall timeout. */
   readonly permitTimeoutMs?: number | undefined;

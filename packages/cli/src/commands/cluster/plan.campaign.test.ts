@@ -18,11 +18,6 @@ async function run(plan: object, ...args: string[]) {
   return { ...(await t.run("cluster", "plan", ...args)), requests };
 }
 
-test("without data groups, cluster plan says that every node holds every queue", async () => {
-  const { code, out } = await run({});
-  expect([code, out]).toEqual([0, expect.stringContaining("every node holds every queue")]);
-});
-
 test("cluster plan lists the steps in progress before those that follow", async () => {
   const [running, next] = ["first", "second"].map((description) => [{ description }]);
   const { out, requests } = await run({ hasGroups: true, replicas: 3, running, next });

@@ -375,7 +375,7 @@ export const ChangePlanRequestSchema: GenMessage<ChangePlanRequest> = /*@__PURE_
  */
 export type PlanResponse = Message<"kqueuey.v1.PlanResponse"> & {
   /**
-   * Always true. Only an older server without data groups reports false, and leaves the other fields empty.
+   * Always true.
    */
   hasGroups: boolean;
 
@@ -407,7 +407,7 @@ export type PlanResponse = Message<"kqueuey.v1.PlanResponse"> & {
   later: PlanStep[];
 
   /**
-   * Every member, ordered by id. An older server leaves it empty.
+   * Every member, ordered by id.
    */
   leaders: NodeQueues[];
 };
@@ -733,8 +733,7 @@ export type CreateKeyRequest = Message<"kqueuey.v1.CreateKeyRequest"> & {
   limits?: KeyLimits | undefined;
 
   /**
-   * The lifetime of the key, up to 3,650 days. An administrator's key cannot have one. It needs feature level 9. Nodes
-   * of release 1.1.0 and earlier ignore this field, so check the level first, or `expires_at` in the response.
+   * The lifetime of the key, up to 3,650 days. An administrator's key cannot have one.
    */
   expiresInMs?: bigint | undefined;
 };

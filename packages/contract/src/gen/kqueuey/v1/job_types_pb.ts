@@ -208,7 +208,7 @@ export type JobOptions = Message<"kqueuey.v1.JobOptions"> & {
 
   /**
    * Names a slot in place of `slot`, and rules out `max_delay_ms`. While that slot has a waiting or running message,
-   * nothing is stored, and the result is a duplicate with that message's id. It needs feature level 8.
+   * nothing is stored, and the result is a duplicate with that message's id.
    */
   uniqueSlot: string;
 };

@@ -169,7 +169,7 @@ export type CompleteRequest = Message<"kqueuey.v1.CompleteRequest"> & {
   } | {
     /**
      * Why the job has succeeded without a result, for example because the result was too large. GetResult returns it
-     * as `failure`. It is truncated to 256 bytes, and ignored below feature level 9.
+     * as `failure`. It is truncated to 256 bytes.
      */
     value: string;
     case: "omissionReason";
@@ -356,7 +356,7 @@ export type GetResultRequest = Message<"kqueuey.v1.GetResultRequest"> & {
 
   /**
    * Replaces `message_id` with the newest message of this slot. If the slot is free, it means the message that ended
-   * last among those whose results are kept. It needs feature level 8.
+   * last among those whose results are kept.
    */
   slot: string;
 };

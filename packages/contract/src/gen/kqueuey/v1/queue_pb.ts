@@ -839,7 +839,7 @@ export type NewMessage = Message<"kqueuey.v1.NewMessage"> & {
   job?: JobOptions | undefined;
 
   /**
-   * Replaces `delay_ms`, and can be up to 31,622,400,000 (366 days). Nodes before protocol version 17 ignore it.
+   * Replaces `delay_ms`, and can be up to 31,622,400,000 (366 days).
    */
   longDelayMs?: bigint | undefined;
 };
@@ -875,8 +875,7 @@ export type SendRequest = Message<"kqueuey.v1.SendRequest"> & {
   /**
    * The trace headers and attributes of `bodies`: one item per message, and the length of each. An item is empty, or has
    * a byte that is 1 if a trace header follows and otherwise 0, the trace header, a byte with the number of attributes,
-   * and the name, type and value of each. Every string and value starts with its length as a varint. Nodes before
-   * protocol version 17 ignore both fields, so use them only after StreamWelcome has stated the version.
+   * and the name, type and value of each. Every string and value starts with its length as a varint.
    */
   metadata: Uint8Array;
 
@@ -1043,14 +1042,14 @@ export type ReceiveRequest = Message<"kqueuey.v1.ReceiveRequest"> & {
 
   /**
    * The caller is a worker that claims each last attempt before it starts it. Its leases also outlast an outage of the
-   * cluster. Ignored below feature level 9.
+   * cluster.
    */
   claimsLastAttempts: boolean;
 
   /**
    * `primary`: this long poll shares a small backlog with the other waiting receives. `spare`: its worker also has a
    * primary poll, so it is served last. FIFO queues ignore these two. `replay`: returns at once, and only the messages
-   * that an earlier attempt has leased. Ignored below feature level 9 and by release 1.2.0.
+   * that an earlier attempt has leased.
    */
   pollRole: string;
 
@@ -1440,7 +1439,7 @@ export type ExtendEntry = Message<"kqueuey.v1.ExtendEntry"> & {
 
   /**
    * Claims a last attempt, so that it counts even if the lease expires. A claim can be repeated, is allowed for any
-   * lease, and never renews an expired one. Ignored below feature level 9.
+   * lease, and never renews an expired one.
    */
   claim: boolean;
 
@@ -1464,8 +1463,7 @@ export const ExtendEntrySchema: GenMessage<ExtendEntry> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_queue, 42);
 
 /**
- * What a worker says about its work on one queue, for ListWorkers. It is enough to send it every few seconds. Ignored
- * below feature level 9.
+ * What a worker says about its work on one queue, for ListWorkers. It is enough to send it every few seconds.
  *
  * @generated from message kqueuey.v1.WorkerReport
  */
@@ -1584,12 +1582,12 @@ export type ReleaseEntry = Message<"kqueuey.v1.ReleaseEntry"> & {
 
   /**
    * With `postpone`, for a message of a failed batch: the size of the largest batch that a worker may put it in, from 1
-   * to 1,000. Later deliveries from this queue report it, from feature level 8 and unless memory is short.
+   * to 1,000. Later deliveries from this queue report it unless memory is short.
    */
   batchCap: number;
 
   /**
-   * The worker's process is exiting while it runs the job. See `suspects`. Ignored below feature level 9.
+   * The worker's process is exiting while it runs the job. See `suspects`.
    */
   crashed: boolean;
 

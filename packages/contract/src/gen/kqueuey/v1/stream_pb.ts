@@ -82,14 +82,13 @@ export type StreamWelcome = Message<"kqueuey.v1.StreamWelcome"> & {
   maxFrameBytes: number;
 
   /**
-   * The cluster's feature level. The level never decreases. When it is raised, clients
-   * of protocol version 9 and later get another welcome.
+   * The cluster's feature level. The level never decreases. When it is raised, the client gets another welcome.
    */
   featureLevel: number;
 
   /**
    * A random value that distinguishes this cluster from others with the same cluster_id. It is empty while the node does
-   * not know it, and absent before protocol version 13. When it or member_urls changes, the client gets another welcome.
+   * not know it. When it or member_urls changes, the client gets another welcome.
    */
   clusterIdentity?: string | undefined;
 
