@@ -28,6 +28,9 @@ describe("usage messages", () => {
     ["poll q --wait 5", "--wait 5: it must have a unit, such as 500ms, 30s, 5m, 2h or 4d."],
     ["-m 0 poll q", "--max 0: it must be a whole number from 1 to 1000."],
     ["completion csh", "shell 'csh': allowed choices are bash, zsh, fish."],
+    ["message retry q 0b5d50be", "unknown command 'retry'"],
+    ["send q hi --dedup-id k", "unknown option '--dedup-id'"],
+    ["message peek q --state ready", "--state ready: allowed choices are next, available,"],
   ])("`%s` exits with 2 and explains the mistake", async (line, expected) => {
     expect(await usageError(...line.split(" "))).toContain(expected);
   });
