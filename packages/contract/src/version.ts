@@ -147,9 +147,10 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 24,
-    schemas: "ec30bb0fa8c79da8",
+    schemas: "f786cc8f619b5f50",
     summary:
       "A retention that is off, lists of queues by retention, interruptions, " +
-      "whether a subscription keeps its copies, the source in lists and cancellations of move tasks.",
+      "whether a subscription keeps its copies, the source in lists and cancellations of move tasks, " +
+      "the removal of LookService.",
   },
 ];

@@ -208,9 +208,7 @@ describe("the console", () => {
       .toContain("The cluster is healthy.");
     expect(errors).toEqual([]);
     // The node pushes changes, so the page must poll only for its rankings by failures and dead letters.
-    const polls = requested.filter((call) =>
-      /\/(Status|ListQueueStats|ListQueueFigures) /.test(call),
-    );
+    const polls = requested.filter((call) => /\/(Status|ListQueueStats) /.test(call));
     expect(polls.filter((call) => !/"sort":"failed"|"search":"\.dead"/.test(call))).toEqual([]);
     await Promise.all([page.context().close(), other.page.context().close()]);
   });

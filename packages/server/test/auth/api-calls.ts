@@ -12,7 +12,6 @@ import {
   FRAME_KIND,
   InspectService,
   JobService,
-  LookService,
   METHOD,
   type MethodName,
   PROTOCOL_VERSION,
@@ -142,19 +141,12 @@ export function connect(name: MethodName, body: JsonObject): ApiCall {
   return (url, key) => callHttp(`${url}/${parent.typeName}/${method}`, key, JSON.stringify(body));
 }
 
-/** A Connect call to the deprecated LookService. */
-export function look(name: keyof typeof LookService.method, body: JsonObject): ApiCall {
-  const route = `/${LookService.typeName}/${LookService.method[name].name}`;
-  return (url, key) => callHttp(url + route, key, JSON.stringify(body));
-}
-
 const SCHEMA_METHODS = [
   QueueService,
   JobService,
   TopicService,
   InspectService,
   ClusterService,
-  LookService,
 ].flatMap((service): readonly DescMethod[] => service.methods);
 
 /** The URL path of the native method with this name in the schema, such as "Send". */
@@ -192,11 +184,9 @@ async function callHttp(
 /** The streaming methods, each with the unary method whose results it streams. */
 export const WATCHED: {
   readonly watchQueueStats: "listQueueFigures";
-  readonly watchQueueFigures: "listQueueFigures";
   readonly watchStatus: "clusterStatus";
 } = {
   watchQueueStats: "listQueueFigures",
-  watchQueueFigures: "listQueueFigures",
   watchStatus: "clusterStatus",
 };
 
@@ -216,7 +206,6 @@ export async function* watch(
   const service = {
     watchStatus: ClusterService,
     watchQueueStats: InspectService,
-    watchQueueFigures: LookService,
   }[call];
   const method = `${call.slice(0, 1).toUpperCase()}${call.slice(1)}`;
   const response = await fetch(`${url}/${service.typeName}/${method}`, {

@@ -8,7 +8,6 @@ import {
   type ApiCall,
   connect,
   firstOfWatch,
-  look,
   path,
   sns,
   sqsJson,
@@ -92,14 +91,7 @@ function testCalls(current: () => AccessFixture, transports: Transports): void {
     if (row[0] === "deleteQueue") await current().prepare();
   });
 
-  test.each(["peekMessages", "explainMessage", "listQueueFigures"] as const)(
-    "%s requires the same permission in the deprecated LookService",
-    async (name) => {
-      await current().check(look(name, NATIVE[name][1]), permissionOf(NATIVE[name]));
-    },
-  );
-
-  test.each(["watchQueueStats", "watchQueueFigures", "watchStatus"] as const)(
+  test.each(["watchQueueStats", "watchStatus"] as const)(
     "the streaming method %s requires the same permission as its unary form",
     async (call) => {
       await current().check(firstOfWatch(call), permissionOf(NATIVE[WATCHED[call]]));

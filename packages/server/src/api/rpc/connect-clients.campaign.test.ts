@@ -15,7 +15,6 @@ import {
   ErrorDetailSchema,
   InspectService,
   KQueueyError,
-  LookService,
   QueueService,
 } from "@kqueuey/contract";
 import { describe, expect, it, vi } from "vitest";
@@ -56,29 +55,25 @@ describe("native API with generated clients", () => {
     },
   );
 
-  it("the deprecated LookService returns the same results as InspectService", async () => {
+  it("a gRPC client can list statistics, peek and explain through InspectService", async () => {
     await using t = await startConnectFixture();
     const transport = createGrpcTransport({ baseUrl: t.server.url });
     const queues = createClient(QueueService, transport);
     await queues.createQueue({ queue: "q" });
     await queues.send({ queue: "q", messages: [{ body: { case: "text", value: "1" } }] });
     const inspect = createClient(InspectService, transport);
-    const look = createClient(LookService, transport);
     const stats = {
       found: 2,
       queueCount: 2,
       queues: [{ queue: "q", available: 1 }, { queue: "q.dead" }],
     };
     expect(await inspect.listQueueStats({})).toMatchObject(stats);
-    expect(await look.listQueueFigures({})).toMatchObject(stats);
-    for (const service of [inspect, look]) {
-      const { messages } = await service.peekMessages({ queue: "q" });
-      expect(messages).toHaveLength(1);
-      const messageId = messages[0]?.messageId ?? "";
-      expect(await service.explainMessage({ queue: "q", messageId })).toMatchObject({
-        reason: "ready",
-      });
-    }
+    const { messages } = await inspect.peekMessages({ queue: "q" });
+    expect(messages).toHaveLength(1);
+    const messageId = messages[0]?.messageId ?? "";
+    expect(await inspect.explainMessage({ queue: "q", messageId })).toMatchObject({
+      reason: "ready",
+    });
   });
 
   it.each<readonly [name: string, make: (baseUrl: string) => Transport]>([

@@ -9,14 +9,13 @@ import type {
 } from "@bufbuild/protobuf";
 import type { ConnectRouter, ContextKey, HandlerContext } from "@connectrpc/connect";
 import { createContextKey } from "@connectrpc/connect";
-import { ClusterService, InspectService, LookService, RPC, summarizeSend } from "@kqueuey/contract";
+import { ClusterService, InspectService, RPC, summarizeSend } from "@kqueuey/contract";
 import type { Broker, Delivery } from "../../broker/broker.ts";
 import { IdentifiedSignal, type ResponseMemory } from "../../broker/call-signal.ts";
 import type { Host } from "../../host/host-port.ts";
 import type { Caller } from "./caller.ts";
 import { toConnectError } from "./connect-errors.ts";
 import { bindHandlers, HANDLERS } from "./handlers.ts";
-import { listQueueStats } from "./inspection.ts";
 import { extend, publish, receive, release, send, tombstone } from "./message-calls.ts";
 import {
   fromReceiveRequest,
@@ -116,12 +115,7 @@ export function registerServices(
   registerMessageMethods(router, broker, run);
   bindHandlers(unary);
   watch(ClusterService.method.watchStatus, HANDLERS.clusterStatus);
-  watch(InspectService.method.watchQueueStats, listQueueStats);
-  // LookService is the deprecated alias of InspectService, and gains no new methods.
-  unary(LookService.method.peekMessages, HANDLERS.peekMessages);
-  unary(LookService.method.explainMessage, HANDLERS.explainMessage);
-  unary(LookService.method.listQueueFigures, listQueueStats);
-  watch(LookService.method.watchQueueFigures, listQueueStats);
+  watch(InspectService.method.watchQueueStats, HANDLERS.listQueueFigures);
   registerMore?.(router, run);
 }
 

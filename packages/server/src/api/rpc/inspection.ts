@@ -6,10 +6,9 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { decodeUtf8 } from "@kqueuey/base";
 import type {
   InspectService,
-  ListQueueStatsRequest,
   PeekedMessageSchema,
   PeekMessagesRequest,
-  QueueStats as StatsMessage,
+  QueueStatsSchema,
 } from "@kqueuey/contract";
 import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { Broker } from "../../broker/broker.ts";
@@ -20,7 +19,6 @@ import type {
   PeekQuery,
   QueueStats,
 } from "../../broker/inspect-api.ts";
-import type { Caller } from "./caller.ts";
 import { checkRange, contextFor } from "./caller.ts";
 import type { Handlers } from "./handler-types.ts";
 import { toJobDetails } from "./job-conversion.ts";
@@ -39,17 +37,6 @@ const STATES: readonly PeekedState[] = [
 const PEEK_DEFAULT = 10;
 const BODY_BYTES_DEFAULT = 1_024;
 const STATS_LIMIT_DEFAULT = 100;
-
-/** A message without its type name, so that the same value also fits the deprecated `…Figures` message. */
-type Fields<Message> = Omit<Message, "$typeName" | "$unknown">;
-
-interface StatsPage {
-  readonly queues: Partial<Fields<StatsMessage>>[];
-  readonly found: number;
-  readonly queueCount: number;
-  readonly total: Partial<Fields<StatsMessage>>;
-  readonly ownerTotal?: Partial<Fields<StatsMessage>>;
-}
 
 /** The handlers of InspectService. */
 export const INSPECTION_HANDLERS: Handlers<
@@ -89,7 +76,18 @@ export const INSPECTION_HANDLERS: Handlers<
       history: explanation.history && toCoverage(explanation.history),
     };
   },
-  listQueueFigures: listQueueStats,
+  async listQueueFigures(broker, caller, request) {
+    const { search, descending, offset, omitManaged } = request;
+    const sort = request.sort === "" ? "name" : request.sort;
+    const limit = request.limit === 0 ? STATS_LIMIT_DEFAULT : request.limit;
+    checkRange("limit", limit, RELAXED_LIMITS.listLimit);
+    const query = { search, queues: request.queues, sort, descending, offset, limit, omitManaged };
+    const page = await broker.listQueueStats(caller, query);
+    const { found, queueCount } = page;
+    const queues = page.queues.map(toQueueStats);
+    const owners = page.ownerTotal && { ownerTotal: toQueueStats(page.ownerTotal) };
+    return { queues, found, queueCount, total: toQueueStats(page.total), ...owners };
+  },
   async listMessageGroups(broker, caller, { queue, groupId }) {
     const context = contextFor(caller, queue, "");
     const { groups, hasMore } = await broker.listMessageGroups(context, queue, groupId);
@@ -115,24 +113,6 @@ export const INSPECTION_HANDLERS: Handlers<
     };
   },
 };
-
-/** Returns one page of queue statistics. Its request and its result fit both InspectService and LookService. */
-export async function listQueueStats(
-  broker: Broker,
-  caller: Caller,
-  request: Omit<Fields<ListQueueStatsRequest>, "omitManaged"> & { readonly omitManaged?: boolean },
-): Promise<StatsPage> {
-  const { search, descending, offset, omitManaged = false } = request;
-  const sort = request.sort === "" ? "name" : request.sort;
-  const limit = request.limit === 0 ? STATS_LIMIT_DEFAULT : request.limit;
-  checkRange("limit", limit, RELAXED_LIMITS.listLimit);
-  const query = { search, queues: request.queues, sort, descending, offset, limit, omitManaged };
-  const page = await broker.listQueueStats(caller, query);
-  const { found, queueCount } = page;
-  const queues = page.queues.map(toQueueStats);
-  const owners = page.ownerTotal && { ownerTotal: toQueueStats(page.ownerTotal) };
-  return { queues, found, queueCount, total: toQueueStats(page.total), ...owners };
-}
 
 function queryOf(request: PeekMessagesRequest): Parameters<Broker["peekMessages"]>[2] {
   const { search, groupId } = request;
@@ -225,7 +205,7 @@ function textOf(body: Uint8Array, length: number): string | undefined {
   return undefined;
 }
 
-function toQueueStats(stats: QueueStats): StatsPage["total"] {
+function toQueueStats(stats: QueueStats): MessageInitShape<typeof QueueStatsSchema> {
   const { lastExpiredAtMs, ...rest } = stats;
   const oldestMs = BigInt(Math.round(stats.oldestMs));
   return {

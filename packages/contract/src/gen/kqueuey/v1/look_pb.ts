@@ -2,8 +2,8 @@
 // @generated from file kqueuey/v1/look.proto (package kqueuey.v1, syntax proto3)
 /* eslint-disable */
 
-import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
-import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
+import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
+import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
 import type { JobDetails } from "./job_types_pb.ts";
 import { file_kqueuey_v1_job_types } from "./job_types_pb.ts";
 import type { MessageAttribute } from "./queue_pb.ts";
@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/look.proto.
  */
 export const file_kqueuey_v1_look: GenFile = /*@__PURE__*/
-  fileDesc("ChVrcXVldWV5L3YxL2xvb2sucHJvdG8SCmtxdWV1ZXkudjEi3wEKE1BlZWtNZXNzYWdlc1JlcXVlc3QSDQoFcXVldWUYASABKAkSDQoFc3RhdGUYAiABKAkSDQoFYWZ0ZXIYAyABKAQSDQoFbGltaXQYBCABKA0SFwoKYm9keV9ieXRlcxgFIAEoDUgAiAEBEg4KBnNlYXJjaBgKIAEoCRIQCghncm91cF9pZBgLIAEoCRITCgZjdXJzb3IYFCABKAlIAYgBARIVCghzaW5jZV9tcxgVIAEoBEgCiAEBQg0KC19ib2R5X2J5dGVzQgkKB19jdXJzb3JCCwoJX3NpbmNlX21zIrICChRQZWVrTWVzc2FnZXNSZXNwb25zZRIrCghtZXNzYWdlcxgBIAMoCzIZLmtxdWV1ZXkudjEuUGVla2VkTWVzc2FnZRIXCgpuZXh0X2FmdGVyGAIgASgESACIAQESDQoFcXVldWUYAyABKAkSFQoIZXhhbWluZWQYCiABKA1IAYgBARIXCg9wYXJ0bHlfc2VhcmNoZWQYCyABKA0SMQoHaGlzdG9yeRgEIAEoCzIbLmtxdWV1ZXkudjEuSGlzdG9yeUNvdmVyYWdlSAKIAQESLwoGZm9sbG93GBQgASgLMhoua3F1ZXVleS52MS5Gb2xsb3dQb3NpdGlvbkgDiAEBQg0KC19uZXh0X2FmdGVyQgsKCV9leGFtaW5lZEIKCghfaGlzdG9yeUIJCgdfZm9sbG93IkMKDkZvbGxvd1Bvc2l0aW9uEg4KBmN1cnNvchgBIAEoCRIQCghoYXNfbW9yZRgCIAEoCBIPCgdoYXNfZ2FwGAMgASgIIjQKD0hpc3RvcnlDb3ZlcmFnZRIQCghzaW5jZV9tcxgBIAEoBBIPCgdldmljdGVkGAIgASgEIosBCg9GaW5pc2hlZERldGFpbHMSDwoHb3V0Y29tZRgBIAEoCRIWCg5maW5pc2hlZF9hdF9tcxgCIAEoBBIPCgd3YWl0X21zGAMgASgEEhMKBnJ1bl9tcxgEIAEoBEgAiAEBEhMKBndvcmtlchgFIAEoCUgBiAEBQgkKB19ydW5fbXNCCQoHX3dvcmtlciKjBgoNUGVla2VkTWVzc2FnZRISCgptZXNzYWdlX2lkGAEgASgJEhAKCHNlcXVlbmNlGAIgASgEEg0KBXN0YXRlGAMgASgJEg4KBHRleHQYBCABKAlIABIOCgRkYXRhGAUgASgMSAASEwoLYm9keV9sZW5ndGgYBiABKA0SMAoKYXR0cmlidXRlcxgHIAMoCzIcLmtxdWV1ZXkudjEuTWVzc2FnZUF0dHJpYnV0ZRIZCgx0cmFjZV9oZWFkZXIYCCABKAlIAYgBARIOCgZzZW5kZXIYCSABKAkSEgoKc2VudF9hdF9tcxgKIAEoBBIhChRmaXJzdF9yZWNlaXZlZF9hdF9tcxgLIAEoBEgCiAEBEhUKDXJlY2VpdmVfY291bnQYDCABKA0SGQoMcmVtYWluaW5nX21zGA0gASgESAOIAQESFQoIZ3JvdXBfaWQYDiABKAlIBIgBARIdChBkZWR1cGxpY2F0aW9uX2lkGA8gASgJSAWIAQESHwoSZGVhZF9sZXR0ZXJfc291cmNlGBAgASgJSAaIAQESDwoHaXNfbG9zdBgRIAEoCBIZCgxsYXN0X2ZhaWx1cmUYEiABKAlIB4gBARIoCgNqb2IYEyABKAsyFi5rcXVldWV5LnYxLkpvYkRldGFpbHNICIgBARIyCghmaW5pc2hlZBgUIAEoCzIbLmtxdWV1ZXkudjEuRmluaXNoZWREZXRhaWxzSAmIAQESFwoKcHVibGlzaF9pZBgVIAEoCUgKiAEBEisKB2hlbGRfYnkYFiABKAsyFS5rcXVldWV5LnYxLkpvYkhvbGRlckgLiAEBQgYKBGJvZHlCDwoNX3RyYWNlX2hlYWRlckIXChVfZmlyc3RfcmVjZWl2ZWRfYXRfbXNCDwoNX3JlbWFpbmluZ19tc0ILCglfZ3JvdXBfaWRCEwoRX2RlZHVwbGljYXRpb25faWRCFQoTX2RlYWRfbGV0dGVyX3NvdXJjZUIPCg1fbGFzdF9mYWlsdXJlQgYKBF9qb2JCCwoJX2ZpbmlzaGVkQg0KC19wdWJsaXNoX2lkQgoKCF9oZWxkX2J5IlMKCUpvYkhvbGRlchITCgZ3b3JrZXIYASABKAlIAIgBARISCgpydW5uaW5nX21zGAIgASgEEhIKCmlzX3dhaXRpbmcYAyABKAhCCQoHX3dvcmtlciI6ChVFeHBsYWluTWVzc2FnZVJlcXVlc3QSDQoFcXVldWUYASABKAkSEgoKbWVzc2FnZV9pZBgCIAEoCSKOBAoWRXhwbGFpbk1lc3NhZ2VSZXNwb25zZRIMCgR0ZXh0GAEgASgJEg4KBnJlYXNvbhgCIAEoCRIVCghzZXF1ZW5jZRgDIAEoBEgAiAEBEhUKDXJlY2VpdmVfY291bnQYBCABKA0SGQoMcmVtYWluaW5nX21zGAUgASgESAGIAQESFwoKYmxvY2tlZF9ieRgGIAEoCUgCiAEBEh4KEWRlYWRfbGV0dGVyX3F1ZXVlGAcgASgJSAOIAQESKAoDam9iGAggASgLMhYua3F1ZXVleS52MS5Kb2JEZXRhaWxzSASIAQESLgoGcmVjb3JkGAkgASgLMhkua3F1ZXVleS52MS5QZWVrZWRNZXNzYWdlSAWIAQESMQoHaGlzdG9yeRgKIAEoCzIbLmtxdWV1ZXkudjEuSGlzdG9yeUNvdmVyYWdlSAaIAQESGgoNcG9zdHBvbmVtZW50cxgLIAEoDUgHiAEBEisKB2hlbGRfYnkYDCABKAsyFS5rcXVldWV5LnYxLkpvYkhvbGRlckgIiAEBQgsKCV9zZXF1ZW5jZUIPCg1fcmVtYWluaW5nX21zQg0KC19ibG9ja2VkX2J5QhQKEl9kZWFkX2xldHRlcl9xdWV1ZUIGCgRfam9iQgkKB19yZWNvcmRCCgoIX2hpc3RvcnlCEAoOX3Bvc3Rwb25lbWVudHNCCgoIX2hlbGRfYnkiegoXTGlzdFF1ZXVlRmlndXJlc1JlcXVlc3QSDgoGc2VhcmNoGAEgASgJEgwKBHNvcnQYAiABKAkSEgoKZGVzY2VuZGluZxgDIAEoCBIOCgZvZmZzZXQYBCABKA0SDQoFbGltaXQYBSABKA0SDgoGcXVldWVzGAYgAygJIpEBChhMaXN0UXVldWVGaWd1cmVzUmVzcG9uc2USKAoGcXVldWVzGAEgAygLMhgua3F1ZXVleS52MS5RdWV1ZUZpZ3VyZXMSDQoFZm91bmQYAiABKA0SJwoFdG90YWwYAyABKAsyGC5rcXVldWV5LnYxLlF1ZXVlRmlndXJlcxITCgtxdWV1ZV9jb3VudBgEIAEoDSKnAwoMUXVldWVGaWd1cmVzEg0KBXF1ZXVlGAEgASgJEhEKCWF2YWlsYWJsZRgCIAEoDRIRCglpbl9mbGlnaHQYAyABKA0SDwoHZGVsYXllZBgEIAEoDRIRCglvbGRlc3RfbXMYBSABKAQSFwoPc2VudF9wZXJfc2Vjb25kGAYgASgBEhsKE3JlY2VpdmVkX3Blcl9zZWNvbmQYByABKAESGgoSZGVsZXRlZF9wZXJfc2Vjb25kGAggASgBEhgKEHJlY2VpdmVzX3dhaXRpbmcYCSABKA0SEQoJaXNfcGF1c2VkGAogASgIEh4KEWRlYWRfbGV0dGVyX3F1ZXVlGAsgASgJSACIAQESDwoHZXhwaXJlZBgMIAEoBBIfChJsYXN0X2V4cGlyZWRfYXRfbXMYDSABKARIAYgBARIZChFmYWlsZWRfcGVyX3NlY29uZBgOIAEoARIUCgxkZWFkX2xldHRlcnMYDyABKA0SDwoHd29ya2VycxgQIAEoDUIUChJfZGVhZF9sZXR0ZXJfcXVldWVCFQoTX2xhc3RfZXhwaXJlZF9hdF9tczL/AgoLTG9va1NlcnZpY2USUQoMUGVla01lc3NhZ2VzEh8ua3F1ZXVleS52MS5QZWVrTWVzc2FnZXNSZXF1ZXN0GiAua3F1ZXVleS52MS5QZWVrTWVzc2FnZXNSZXNwb25zZRJXCg5FeHBsYWluTWVzc2FnZRIhLmtxdWV1ZXkudjEuRXhwbGFpbk1lc3NhZ2VSZXF1ZXN0GiIua3F1ZXVleS52MS5FeHBsYWluTWVzc2FnZVJlc3BvbnNlEl0KEExpc3RRdWV1ZUZpZ3VyZXMSIy5rcXVldWV5LnYxLkxpc3RRdWV1ZUZpZ3VyZXNSZXF1ZXN0GiQua3F1ZXVleS52MS5MaXN0UXVldWVGaWd1cmVzUmVzcG9uc2USYAoRV2F0Y2hRdWV1ZUZpZ3VyZXMSIy5rcXVldWV5LnYxLkxpc3RRdWV1ZUZpZ3VyZXNSZXF1ZXN0GiQua3F1ZXVleS52MS5MaXN0UXVldWVGaWd1cmVzUmVzcG9uc2UwARoDiAIBQhZaFGtxdWV1ZXkvdjE7a3F1ZXVleXYxYgZwcm90bzM", [file_kqueuey_v1_job_types, file_kqueuey_v1_queue]);
+  fileDesc("ChVrcXVldWV5L3YxL2xvb2sucHJvdG8SCmtxdWV1ZXkudjEi3wEKE1BlZWtNZXNzYWdlc1JlcXVlc3QSDQoFcXVldWUYASABKAkSDQoFc3RhdGUYAiABKAkSDQoFYWZ0ZXIYAyABKAQSDQoFbGltaXQYBCABKA0SFwoKYm9keV9ieXRlcxgFIAEoDUgAiAEBEg4KBnNlYXJjaBgKIAEoCRIQCghncm91cF9pZBgLIAEoCRITCgZjdXJzb3IYFCABKAlIAYgBARIVCghzaW5jZV9tcxgVIAEoBEgCiAEBQg0KC19ib2R5X2J5dGVzQgkKB19jdXJzb3JCCwoJX3NpbmNlX21zIrICChRQZWVrTWVzc2FnZXNSZXNwb25zZRIrCghtZXNzYWdlcxgBIAMoCzIZLmtxdWV1ZXkudjEuUGVla2VkTWVzc2FnZRIXCgpuZXh0X2FmdGVyGAIgASgESACIAQESDQoFcXVldWUYAyABKAkSFQoIZXhhbWluZWQYCiABKA1IAYgBARIXCg9wYXJ0bHlfc2VhcmNoZWQYCyABKA0SMQoHaGlzdG9yeRgEIAEoCzIbLmtxdWV1ZXkudjEuSGlzdG9yeUNvdmVyYWdlSAKIAQESLwoGZm9sbG93GBQgASgLMhoua3F1ZXVleS52MS5Gb2xsb3dQb3NpdGlvbkgDiAEBQg0KC19uZXh0X2FmdGVyQgsKCV9leGFtaW5lZEIKCghfaGlzdG9yeUIJCgdfZm9sbG93IkMKDkZvbGxvd1Bvc2l0aW9uEg4KBmN1cnNvchgBIAEoCRIQCghoYXNfbW9yZRgCIAEoCBIPCgdoYXNfZ2FwGAMgASgIIjQKD0hpc3RvcnlDb3ZlcmFnZRIQCghzaW5jZV9tcxgBIAEoBBIPCgdldmljdGVkGAIgASgEIosBCg9GaW5pc2hlZERldGFpbHMSDwoHb3V0Y29tZRgBIAEoCRIWCg5maW5pc2hlZF9hdF9tcxgCIAEoBBIPCgd3YWl0X21zGAMgASgEEhMKBnJ1bl9tcxgEIAEoBEgAiAEBEhMKBndvcmtlchgFIAEoCUgBiAEBQgkKB19ydW5fbXNCCQoHX3dvcmtlciKjBgoNUGVla2VkTWVzc2FnZRISCgptZXNzYWdlX2lkGAEgASgJEhAKCHNlcXVlbmNlGAIgASgEEg0KBXN0YXRlGAMgASgJEg4KBHRleHQYBCABKAlIABIOCgRkYXRhGAUgASgMSAASEwoLYm9keV9sZW5ndGgYBiABKA0SMAoKYXR0cmlidXRlcxgHIAMoCzIcLmtxdWV1ZXkudjEuTWVzc2FnZUF0dHJpYnV0ZRIZCgx0cmFjZV9oZWFkZXIYCCABKAlIAYgBARIOCgZzZW5kZXIYCSABKAkSEgoKc2VudF9hdF9tcxgKIAEoBBIhChRmaXJzdF9yZWNlaXZlZF9hdF9tcxgLIAEoBEgCiAEBEhUKDXJlY2VpdmVfY291bnQYDCABKA0SGQoMcmVtYWluaW5nX21zGA0gASgESAOIAQESFQoIZ3JvdXBfaWQYDiABKAlIBIgBARIdChBkZWR1cGxpY2F0aW9uX2lkGA8gASgJSAWIAQESHwoSZGVhZF9sZXR0ZXJfc291cmNlGBAgASgJSAaIAQESDwoHaXNfbG9zdBgRIAEoCBIZCgxsYXN0X2ZhaWx1cmUYEiABKAlIB4gBARIoCgNqb2IYEyABKAsyFi5rcXVldWV5LnYxLkpvYkRldGFpbHNICIgBARIyCghmaW5pc2hlZBgUIAEoCzIbLmtxdWV1ZXkudjEuRmluaXNoZWREZXRhaWxzSAmIAQESFwoKcHVibGlzaF9pZBgVIAEoCUgKiAEBEisKB2hlbGRfYnkYFiABKAsyFS5rcXVldWV5LnYxLkpvYkhvbGRlckgLiAEBQgYKBGJvZHlCDwoNX3RyYWNlX2hlYWRlckIXChVfZmlyc3RfcmVjZWl2ZWRfYXRfbXNCDwoNX3JlbWFpbmluZ19tc0ILCglfZ3JvdXBfaWRCEwoRX2RlZHVwbGljYXRpb25faWRCFQoTX2RlYWRfbGV0dGVyX3NvdXJjZUIPCg1fbGFzdF9mYWlsdXJlQgYKBF9qb2JCCwoJX2ZpbmlzaGVkQg0KC19wdWJsaXNoX2lkQgoKCF9oZWxkX2J5IlMKCUpvYkhvbGRlchITCgZ3b3JrZXIYASABKAlIAIgBARISCgpydW5uaW5nX21zGAIgASgEEhIKCmlzX3dhaXRpbmcYAyABKAhCCQoHX3dvcmtlciI6ChVFeHBsYWluTWVzc2FnZVJlcXVlc3QSDQoFcXVldWUYASABKAkSEgoKbWVzc2FnZV9pZBgCIAEoCSKOBAoWRXhwbGFpbk1lc3NhZ2VSZXNwb25zZRIMCgR0ZXh0GAEgASgJEg4KBnJlYXNvbhgCIAEoCRIVCghzZXF1ZW5jZRgDIAEoBEgAiAEBEhUKDXJlY2VpdmVfY291bnQYBCABKA0SGQoMcmVtYWluaW5nX21zGAUgASgESAGIAQESFwoKYmxvY2tlZF9ieRgGIAEoCUgCiAEBEh4KEWRlYWRfbGV0dGVyX3F1ZXVlGAcgASgJSAOIAQESKAoDam9iGAggASgLMhYua3F1ZXVleS52MS5Kb2JEZXRhaWxzSASIAQESLgoGcmVjb3JkGAkgASgLMhkua3F1ZXVleS52MS5QZWVrZWRNZXNzYWdlSAWIAQESMQoHaGlzdG9yeRgKIAEoCzIbLmtxdWV1ZXkudjEuSGlzdG9yeUNvdmVyYWdlSAaIAQESGgoNcG9zdHBvbmVtZW50cxgLIAEoDUgHiAEBEisKB2hlbGRfYnkYDCABKAsyFS5rcXVldWV5LnYxLkpvYkhvbGRlckgIiAEBQgsKCV9zZXF1ZW5jZUIPCg1fcmVtYWluaW5nX21zQg0KC19ibG9ja2VkX2J5QhQKEl9kZWFkX2xldHRlcl9xdWV1ZUIGCgRfam9iQgkKB19yZWNvcmRCCgoIX2hpc3RvcnlCEAoOX3Bvc3Rwb25lbWVudHNCCgoIX2hlbGRfYnlCFloUa3F1ZXVleS92MTtrcXVldWV5djFiBnByb3RvMw", [file_kqueuey_v1_job_types, file_kqueuey_v1_queue]);
 
 /**
  * @generated from message kqueuey.v1.PeekMessagesRequest
@@ -452,140 +452,4 @@ export type ExplainMessageResponse = Message<"kqueuey.v1.ExplainMessageResponse"
  */
 export const ExplainMessageResponseSchema: GenMessage<ExplainMessageResponse> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_look, 8);
-
-/**
- * Deprecated: use ListQueueStatsRequest, which has the same fields.
- *
- * @generated from message kqueuey.v1.ListQueueFiguresRequest
- */
-export type ListQueueFiguresRequest = Message<"kqueuey.v1.ListQueueFiguresRequest"> & {
-  search: string;
-
-  sort: string;
-
-  descending: boolean;
-
-  offset: number;
-
-  limit: number;
-
-  queues: string[];
-};
-
-/**
- * Describes the message kqueuey.v1.ListQueueFiguresRequest.
- * Use `create(ListQueueFiguresRequestSchema)` to create a new message.
- */
-export const ListQueueFiguresRequestSchema: GenMessage<ListQueueFiguresRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_look, 9);
-
-/**
- * Deprecated: use ListQueueStatsResponse, which has the same fields.
- *
- * @generated from message kqueuey.v1.ListQueueFiguresResponse
- */
-export type ListQueueFiguresResponse = Message<"kqueuey.v1.ListQueueFiguresResponse"> & {
-  queues: QueueFigures[];
-
-  found: number;
-
-  total?: QueueFigures | undefined;
-
-  queueCount: number;
-};
-
-/**
- * Describes the message kqueuey.v1.ListQueueFiguresResponse.
- * Use `create(ListQueueFiguresResponseSchema)` to create a new message.
- */
-export const ListQueueFiguresResponseSchema: GenMessage<ListQueueFiguresResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_look, 10);
-
-/**
- * Deprecated: use QueueStats, which has the same fields.
- *
- * @generated from message kqueuey.v1.QueueFigures
- */
-export type QueueFigures = Message<"kqueuey.v1.QueueFigures"> & {
-  queue: string;
-
-  available: number;
-
-  inFlight: number;
-
-  delayed: number;
-
-  oldestMs: bigint;
-
-  sentPerSecond: number;
-
-  receivedPerSecond: number;
-
-  deletedPerSecond: number;
-
-  receivesWaiting: number;
-
-  isPaused: boolean;
-
-  deadLetterQueue?: string | undefined;
-
-  expired: bigint;
-
-  lastExpiredAtMs?: bigint | undefined;
-
-  failedPerSecond: number;
-
-  deadLetters: number;
-
-  workers: number;
-};
-
-/**
- * Describes the message kqueuey.v1.QueueFigures.
- * Use `create(QueueFiguresSchema)` to create a new message.
- */
-export const QueueFiguresSchema: GenMessage<QueueFigures> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_look, 11);
-
-/**
- * Deprecated: use InspectService, which has the same behaviour.
- *
- * @generated from service kqueuey.v1.LookService
- * @deprecated
- */
-export const LookService: GenService<{
-  /**
-   * @generated from rpc kqueuey.v1.LookService.PeekMessages
-   */
-  peekMessages: {
-    methodKind: "unary";
-    input: typeof PeekMessagesRequestSchema;
-    output: typeof PeekMessagesResponseSchema;
-  },
-  /**
-   * @generated from rpc kqueuey.v1.LookService.ExplainMessage
-   */
-  explainMessage: {
-    methodKind: "unary";
-    input: typeof ExplainMessageRequestSchema;
-    output: typeof ExplainMessageResponseSchema;
-  },
-  /**
-   * @generated from rpc kqueuey.v1.LookService.ListQueueFigures
-   */
-  listQueueFigures: {
-    methodKind: "unary";
-    input: typeof ListQueueFiguresRequestSchema;
-    output: typeof ListQueueFiguresResponseSchema;
-  },
-  /**
-   * @generated from rpc kqueuey.v1.LookService.WatchQueueFigures
-   */
-  watchQueueFigures: {
-    methodKind: "server_streaming";
-    input: typeof ListQueueFiguresRequestSchema;
-    output: typeof ListQueueFiguresResponseSchema;
-  },
-}> = /*@__PURE__*/
-  serviceDesc(file_kqueuey_v1_look, 0);
 
