@@ -17,7 +17,7 @@ import type { Urgency } from "../api/ports.ts";
 import type { Ticket } from "../api/ticket.ts";
 import type { Replica } from "../group/replica.ts";
 import { controlFrame, type Frame } from "../wire/frame.ts";
-import { encodeReply } from "../wire/reply.ts";
+import { encodePositionalResult, encodeReply } from "../wire/reply.ts";
 import { decodeRequest } from "../wire/request.ts";
 import type { CommandStager } from "./command-stager.ts";
 import type { MetadataBarrierDeps } from "./metadata-barrier.ts";
@@ -206,8 +206,7 @@ export class ForwardedRequests {
    */
   #reply(to: Requester, reply: EngineReply, lost: () => void = () => undefined): void {
     const { peer, serial } = to;
-    const readable = this.#readableBy(peer, reply);
-    const frame = controlFrame({ kind: "reply", serial, reply: encodeReply(readable) });
+    const frame = controlFrame({ kind: "reply", serial, reply: this.#encodeFor(peer, reply) });
     // The outcome of a command must never be rejected for its size.
     const urgency = reply.kind === "outcome" ? "urgent" : urgencyOf(frame);
     const sent = (): void => {
@@ -220,6 +219,12 @@ export class ForwardedRequests {
       const rejection = controlFrame({ kind: "reply", serial, reply: encodeReply(BUSY) });
       if (!this.#deps.send(peer, rejection, "urgent")) this.#unsentReplies.set(key, to);
     }
+  }
+
+  #encodeFor(peer: NodeId, reply: EngineReply): Uint8Array {
+    if (reply.kind === "inspected" && !this.#deps.understands(peer, "named-fields"))
+      return encodePositionalResult(reply.result);
+    return encodeReply(this.#readableBy(peer, reply));
   }
 
   /** Returns the reply without the fields that the peer's release cannot decode. */

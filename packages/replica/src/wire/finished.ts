@@ -8,7 +8,6 @@ import {
   nonZero,
   oneOf,
   optional,
-  struct,
   text,
   u8,
   u16,
@@ -24,6 +23,7 @@ import {
   sequence,
 } from "@kqueuey/queue";
 import { MESSAGE_ID, QUEUE_ID } from "./field-codecs.ts";
+import { type FrozenFields, frozenStruct } from "./frozen-codecs.ts";
 
 type FinishedRecord = FinishedPage["records"][number];
 
@@ -35,15 +35,15 @@ const ITEM_FIELDS = {
   receiveCount: u32,
 };
 
-const JOB = struct<NonNullable<FinishedRecord["job"]>>({
+const JOB = frozenStruct<NonNullable<FinishedRecord["job"]>>({
   priority: oneOf(PRIORITIES),
   slot: text,
   progress: text,
   keepsResult: bool,
-  attempts: list(u8, struct({ number: u32, failedAtMs: u48, failure: text })),
+  attempts: list(u8, frozenStruct({ number: u32, failedAtMs: u48, failure: text })),
 });
 
-const RECORD = struct<FinishedRecord>({
+const RECORD = frozenStruct<FinishedRecord>({
   ...ITEM_FIELDS,
   position: u53,
   sequence: u48,
@@ -64,10 +64,10 @@ export const FINISHED_QUERY_FIELDS: FieldCodecs<FinishedQuery> = {
   id: optional(MESSAGE_ID),
 };
 
-/** The fields of its result. */
-export const FINISHED_PAGE_FIELDS: FieldCodecs<FinishedPage> = {
+/** The fields of its result, in the frozen positional form. */
+export const FINISHED_PAGE_FIELDS: FrozenFields<FinishedPage> = {
   records: list(u16, RECORD),
-  traces: list(u16, struct<FinishedPage["traces"][number]>({ ...ITEM_FIELDS, stack: text })),
+  traces: list(u16, frozenStruct<FinishedPage["traces"][number]>({ ...ITEM_FIELDS, stack: text })),
   hasMore: bool,
   periodMs: u32,
   startedAtMs: u48,

@@ -1,9 +1,9 @@
-/** Tests the wire format of the activity and the history of queue statistics. */
+/** Tests the positional form of the activity and the history of queue statistics. */
 import { ByteReader, ByteWriter, toHex } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import { ACTIVE_LIMITS, type InspectResult } from "../api/inspect-query.ts";
-import { INSPECT_QUERY, INSPECT_RESULT } from "./inspect.ts";
+import { INSPECT_QUERY, POSITIONAL_RESULT } from "./inspect.ts";
 import { decodeRequest, encodeRequest } from "./request.ts";
 
 const COUNTS = { available: 1, inFlight: 2, delayed: 3, sent: 4, received: 5, deleted: 6 };
@@ -52,7 +52,7 @@ const WORKERS: InspectResult = {
 
 function bytesOf(result: InspectResult): Uint8Array {
   const writer = new ByteWriter();
-  INSPECT_RESULT.write(writer, result);
+  POSITIONAL_RESULT.write(writer, result);
   return writer.take();
 }
 
@@ -60,10 +60,10 @@ test.each([ACTIVE, HISTORY, OVERVIEW, WORKERS])(
   "a $kind result is decoded, and no prefix of it is",
   (result) => {
     const bytes = bytesOf(result);
-    expect(INSPECT_RESULT.read(new ByteReader(bytes))).toEqual(result);
+    expect(POSITIONAL_RESULT.read(new ByteReader(bytes))).toEqual(result);
     for (let length = 1; length < bytes.length; length++) {
       const reader = new ByteReader(bytes.subarray(0, length));
-      expect(INSPECT_RESULT.read(reader) !== undefined && reader.ok).toBe(false);
+      expect(POSITIONAL_RESULT.read(reader) !== undefined && reader.ok).toBe(false);
     }
   },
 );

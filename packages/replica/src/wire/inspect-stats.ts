@@ -1,17 +1,6 @@
-/** The wire format of the result of a query for queue statistics. Its tags say which optional parts it has. */
-import type { ByteReader, ByteWriter, FieldCodecs } from "@kqueuey/base";
-import {
-  groupId,
-  list,
-  mapped,
-  optional,
-  struct,
-  text,
-  u16,
-  u32,
-  u48,
-  zeroAs,
-} from "@kqueuey/base";
+/** The frozen positional form of queue statistics. Its tags say which optional parts a result has. */
+import type { ByteReader, ByteWriter } from "@kqueuey/base";
+import { groupId, list, mapped, optional, text, u16, u32, u48, zeroAs } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import type {
   Expired,
@@ -22,6 +11,7 @@ import type {
   QueueStatsRow,
 } from "../api/inspect-query.ts";
 import { optionalTime, QUEUE_ID } from "./field-codecs.ts";
+import { type FrozenFields, frozenStruct } from "./frozen-codecs.ts";
 import { ACTIVITY } from "./inspect-activity.ts";
 
 type StatsResult = Extract<InspectResult, { kind: "stats" }>;
@@ -42,7 +32,7 @@ export const STATS_TAGS: readonly number[] = [
   STATS_WITH_OVERVIEW,
 ];
 
-const COUNT_FIELDS: FieldCodecs<StatsResult["total"]> = {
+const COUNT_FIELDS: FrozenFields<StatsResult["total"]> = {
   available: u48,
   inFlight: u48,
   delayed: u48,
@@ -53,25 +43,25 @@ const COUNT_FIELDS: FieldCodecs<StatsResult["total"]> = {
   deleted: u48,
   waiting: u32,
 };
-const ROW_FIELDS: FieldCodecs<QueueStatsRow> = {
+const ROW_FIELDS: FrozenFields<QueueStatsRow> = {
   id: QUEUE_ID,
   name: text,
   deadLetterQueue: zeroAs(0, u48, queueId),
   ...COUNT_FIELDS,
 };
-const PAGE = struct<Omit<StatsResult, "kind" | "details" | "activity" | "overview">>({
+const PAGE = frozenStruct<Omit<StatsResult, "kind" | "details" | "activity" | "overview">>({
   found: u32,
   queueCount: u32,
-  total: struct(COUNT_FIELDS),
-  queues: list(u16, struct(ROW_FIELDS)),
+  total: frozenStruct(COUNT_FIELDS),
+  queues: list(u16, frozenStruct(ROW_FIELDS)),
 });
 
 type Failing = GroupOverview["failing"];
-const FAILING_ROWS = list(u32, struct({ id: QUEUE_ID, failures: u48, deliveries: u48 }));
+const FAILING_ROWS = list(u32, frozenStruct({ id: QUEUE_ID, failures: u48, deliveries: u48 }));
 
 /**
- * Puts a row whose `failures` are the expiries before the row of each queue that has any. Release 1.2 uses only the
- * last row of a queue, so this needs no feature level.
+ * Puts a row whose `failures` are the expiries before the row of each queue that has any, as release 1.3.0 expects.
+ * New counters need nothing like it, because they travel only in the self-describing form.
  */
 function splitExpiries(queues: Failing): Failing {
   return queues.flatMap(({ expiries, ...row }) =>
@@ -87,19 +77,19 @@ function joinExpiries(rows: Failing): Failing {
   });
 }
 
-const OVERVIEW = struct<GroupOverview>({
+const OVERVIEW = frozenStruct<GroupOverview>({
   failing: mapped(FAILING_ROWS, joinExpiries, splitExpiries),
-  ownerTotal: optional(struct(COUNT_FIELDS)),
+  ownerTotal: optional(frozenStruct(COUNT_FIELDS)),
 });
 
-const EXPIRED_FIELDS: FieldCodecs<Expired> = { count: u48, lastAtMs: u48 };
-const DETAILS = struct<Omit<GroupDetails, "partitions" | "partitionedQueues">>({
+const EXPIRED_FIELDS: FrozenFields<Expired> = { count: u48, lastAtMs: u48 };
+const DETAILS = frozenStruct<Omit<GroupDetails, "partitions" | "partitionedQueues">>({
   dataGroups: list(u16, mapped(u16, groupId, Number)),
-  expiries: list(u16, struct({ id: QUEUE_ID, ...EXPIRED_FIELDS })),
-  expired: struct(EXPIRED_FIELDS),
+  expiries: list(u16, frozenStruct({ id: QUEUE_ID, ...EXPIRED_FIELDS })),
+  expired: frozenStruct(EXPIRED_FIELDS),
   moveSources: list(u16, text),
 });
-const PARTITIONS = list(u32, struct<PartitionStatsRow>({ parent: QUEUE_ID, ...ROW_FIELDS }));
+const PARTITIONS = list(u32, frozenStruct<PartitionStatsRow>({ parent: QUEUE_ID, ...ROW_FIELDS }));
 
 /** Encodes a result of statistics, including its tags. */
 export function writeStatsResult(writer: ByteWriter, result: StatsResult): void {

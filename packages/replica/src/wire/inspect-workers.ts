@@ -1,4 +1,4 @@
-/** The wire format of the queries about workers and of their results, from feature level 9. */
+/** The wire format of the queries about workers, and the frozen positional form of their results. */
 import {
   bool,
   list,
@@ -26,10 +26,11 @@ import type {
   WorkResult,
 } from "../api/worker-activity.ts";
 import { QUEUE_ID } from "./field-codecs.ts";
+import { type FrozenVariants, frozenStruct } from "./frozen-codecs.ts";
 
 const AGE = optional(u48);
-const JOB = optional(struct<RunningJob>({ queue: text, messageId: text, runningMs: u48 }));
-const WORKER = struct<WorkerActivity>({
+const JOB = optional(frozenStruct<RunningJob>({ queue: text, messageId: text, runningMs: u48 }));
+const WORKER = frozenStruct<WorkerActivity>({
   name: text,
   lastSeenAgoMs: u48,
   isBusy: bool,
@@ -44,12 +45,12 @@ const WORKER = struct<WorkerActivity>({
   lastFailure: text,
   lastFailedAgoMs: AGE,
 });
-const WORKERS = struct<PartitionWorkers>({
+const WORKERS = frozenStruct<PartitionWorkers>({
   queue: text,
   workers: list(u16, WORKER),
   isIncomplete: bool,
 });
-const OUTCOMES = struct<Outcomes>({
+const OUTCOMES = frozenStruct<Outcomes>({
   host: text,
   finished: u48,
   failed: u48,
@@ -59,8 +60,13 @@ const OUTCOMES = struct<Outcomes>({
   lastFinishedAgoMs: AGE,
   failedAgoMs: list(u8, u48),
 });
-const CRASH = struct<WorkerCrash>({ worker: text, host: text, startedAgoMs: AGE, agoMs: u48 });
-const WORK = struct<PartitionWork>({
+const CRASH = frozenStruct<WorkerCrash>({
+  worker: text,
+  host: text,
+  startedAgoMs: AGE,
+  agoMs: u48,
+});
+const WORK = frozenStruct<PartitionWork>({
   observedMs: u48,
   runs: u53,
   runSumMs: u53,
@@ -72,8 +78,8 @@ const WORK = struct<PartitionWork>({
   crashes: list(u16, CRASH),
 });
 const SOUGHT = struct<SoughtMessage>({ messageId: text, sequence: u48, failedAtMs: list(u8, u48) });
-const HOLDER = struct<JobHolder>({ worker: optional(text), runningMs: u48, isWaiting: bool });
-const FOUND = struct<MessageWorkers>({ heldBy: optional(HOLDER), failedOn: list(u8, text) });
+const HOLDER = frozenStruct<JobHolder>({ worker: optional(text), runningMs: u48, isWaiting: bool });
+const FOUND = frozenStruct<MessageWorkers>({ heldBy: optional(HOLDER), failedOn: list(u8, text) });
 
 /** The variants that these queries add to an inspection query. */
 export const WORK_QUERIES: Variants<WorkQuery> = {
@@ -83,7 +89,7 @@ export const WORK_QUERIES: Variants<WorkQuery> = {
 };
 
 /** The variants of their results. */
-export const WORK_RESULTS: Variants<WorkResult> = {
+export const WORK_RESULTS: FrozenVariants<WorkResult> = {
   work: [70, { list: WORKERS, work: WORK }],
   groupWorkers: [71, { lists: list(u16, WORKERS), nextAfterQueue: u48 }],
   messageWorkers: [72, { messages: list(u16, FOUND) }],

@@ -1,4 +1,8 @@
-/** The wire format of the read-only inspection queries (peek, explain and queue statistics) and their results. */
+/**
+ * The wire format of the read-only inspection queries (peek, explain and queue statistics) and their results. A result
+ * is self-describing, so it can gain fields. Only nodes of release 1.3.0 exchange the positional form, which is frozen.
+ * See docs/internals/wire.md.
+ */
 
 import type { ByteReader, ByteWriter, Codec } from "@kqueuey/base";
 import {
@@ -10,7 +14,6 @@ import {
   oneOf,
   optional,
   raw,
-  struct,
   text,
   u16,
   u32,
@@ -38,11 +41,13 @@ import {
 } from "../api/inspect-query.ts";
 import { MESSAGE_ID, QUEUE_ID } from "./field-codecs.ts";
 import { FINISHED_PAGE_FIELDS, FINISHED_QUERY_FIELDS } from "./finished.ts";
+import { frozenStruct, frozenUnion } from "./frozen-codecs.ts";
 import { HISTORY_FIELDS, WORKER_LIST_FIELDS } from "./inspect-activity.ts";
 import { readStatsResult, STATS_TAGS, writeStatsResult } from "./inspect-stats.ts";
 import { WORK_QUERIES, WORK_RESULTS } from "./inspect-workers.ts";
 import { JOB_VIEW, RESTRICTION } from "./jobs.ts";
 import { RESEND_OPTIONS } from "./resend-options.ts";
+import { readPlainData, writePlainData } from "./self-describing.ts";
 import { TOPIC_REPORTS, TOPIC_SELECTIONS } from "./topic-report.ts";
 
 /** Added to the state of a message if its job record follows. */
@@ -66,12 +71,15 @@ const STATS_FIELDS = {
   limit: u16,
 };
 const GROUP_KEY = copied(raw(16));
-const GROUP_BACKLOG = struct<GroupBacklog>({
+const GROUP_BACKLOG = frozenStruct<GroupBacklog>({
   messages: u32,
   inFlight: u32,
   restriction: optional(RESTRICTION),
 });
-const GROUP_SIZE = struct<{ groupId: string; messages: number }>({ groupId: text, messages: u32 });
+const GROUP_SIZE = frozenStruct<{ groupId: string; messages: number }>({
+  groupId: text,
+  messages: u32,
+});
 
 /** An inspection query. */
 export const INSPECT_QUERY: Codec<InspectQuery> = union<InspectQuery>({
@@ -100,7 +108,7 @@ export const INSPECT_QUERY: Codec<InspectQuery> = union<InspectQuery>({
 });
 
 /** The results without flags or optional parts. Their tags must differ from `EXPLAINED` and `STATS_TAGS`. */
-const REGULAR_RESULT = union<Exclude<InspectResult, { kind: "explained" | "stats" }>>({
+const REGULAR_RESULT = frozenUnion<Exclude<InspectResult, { kind: "explained" | "stats" }>>({
   "no-queue": [0, {}],
   peeked: [
     1,
@@ -131,8 +139,24 @@ const REGULAR_RESULT = union<Exclude<InspectResult, { kind: "explained" | "stats
   ],
 });
 
-/** The result of an inspection query. It must be the last part of its frame. */
-export const INSPECT_RESULT: Codec<InspectResult> = custom(writeResult, readResult);
+/** The result of an inspection query, with every field that it has. */
+export const INSPECT_RESULT: Codec<InspectResult> = custom(
+  writePlainData<InspectResult>,
+  (reader) => {
+    const value = readPlainData(reader);
+    return isResult(value) ? value : undefined;
+  },
+);
+
+/** A result with only the fields of release 1.3.0. It must be the last part of its frame. */
+export const POSITIONAL_RESULT: Codec<InspectResult> = custom(writeResult, readResult);
+
+/** The sender is a member of the cluster, so its fields are trusted to have their declared types. */
+function isResult(value: unknown): value is InspectResult {
+  return (
+    typeof value === "object" && value !== null && "kind" in value && typeof value.kind === "string"
+  );
+}
 
 function writeResult(writer: ByteWriter, result: InspectResult): void {
   if (result.kind === "explained") writeExplained(writer, result);

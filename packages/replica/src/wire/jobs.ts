@@ -26,6 +26,7 @@ import {
   type ScheduleView,
 } from "@kqueuey/queue";
 import { optionalTime, QUEUE_ID } from "./field-codecs.ts";
+import { frozenStruct } from "./frozen-codecs.ts";
 
 /** A schedule. Its definition is sent in the encoding of the Raft log. */
 export const SCHEDULE: Codec<ScheduleView> = mapped(
@@ -87,7 +88,7 @@ export const JOB_COUNTS: Codec<JobCounts> = struct<JobCounts>({
 });
 
 /** The job record of an inspected message. */
-export const JOB_VIEW: Codec<JobView> = struct<JobView>({
+export const JOB_VIEW: Codec<JobView> = frozenStruct<JobView>({
   priority: oneOf(PRIORITIES),
   slot: text,
   expiresAt: u48,
@@ -98,7 +99,7 @@ export const JOB_VIEW: Codec<JobView> = struct<JobView>({
 });
 
 /** The reason why a ready message cannot be leased. */
-export const RESTRICTION: Codec<Restriction> = struct<Restriction>({
+export const RESTRICTION: Codec<Restriction> = frozenStruct<Restriction>({
   reason: oneOf(RESTRICTIONS),
   untilMs: optionalTime(Math.ceil),
 });

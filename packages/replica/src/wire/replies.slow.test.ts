@@ -18,13 +18,15 @@ import { type Codec, expectRejected, type Pinned, pin } from "../../test/pinned-
 import type { EngineReply } from "../api/engine-request.ts";
 import type { InspectedMessage, InspectResult } from "../api/inspect-query.ts";
 import { ManualLog } from "../testing/manual-log.ts";
-import { decodeReply, encodeReply } from "./reply.ts";
+import { decodeReply, encodePositionalResult, encodeReply } from "./reply.ts";
 
 const id16 = new Uint8Array(16).fill(7);
 const data = Uint8Array.of(5, 6);
 
+/** The replies as a peer of release 1.3.0 sends and reads them. */
 const REPLY: Codec<EngineReply> = {
-  encode: encodeReply,
+  encode: (reply) =>
+    reply.kind === "inspected" ? encodePositionalResult(reply.result) : encodeReply(reply),
   decode: (bytes) => decodeReply(new ByteReader(bytes)),
 };
 
@@ -551,6 +553,12 @@ pin("an inspection result of feature level 7", REPLY, [
   ],
 ]);
 
+pin(
+  "a self-describing inspection result",
+  { ...REPLY, encode: encodeReply },
+  INSPECT_RESULTS.map(([, result]) => ["1f08", { kind: "inspected", result }] as const),
+);
+
 test("a failure's reason follows its message, and is ignored if it is unknown", () => {
   const plain = { kind: "failed", code: "THROTTLED", message: "later" } as const;
   const withReason = (reason: string): Uint8Array =>
@@ -597,11 +605,11 @@ test("a reply with too many messages, tasks or tags is rejected", () => {
 test("a negative time is encoded as zero and a fractional one is rounded down", () => {
   const total = { ...COUNTS, oldestSecond: -5, waiting: 0 };
   const stats = { kind: "stats", queues: [], found: 0, total, queueCount: 0 } as const;
-  const result = REPLY.decode(encodeReply({ kind: "inspected", result: stats }));
+  const result = REPLY.decode(encodePositionalResult(stats));
   expect(result).toMatchObject({ result: { total: { oldestSecond: 0 } } });
   const why = { ...UNKNOWN, isNoisy: false, isFull: false };
   const nothing = { message: undefined, blocker: undefined, waiting: 0 };
   const explained = { kind: "explained", why, ...nothing, lastReceiveAgoMs: 7.9 } as const;
-  const decoded = REPLY.decode(encodeReply({ kind: "inspected", result: explained }));
+  const decoded = REPLY.decode(encodePositionalResult(explained));
   expect(decoded).toMatchObject({ result: { lastReceiveAgoMs: 7 } });
 });

@@ -31,8 +31,9 @@ import {
   failure,
   type SentMessage,
 } from "../api/engine-request.ts";
+import type { InspectResult } from "../api/inspect-query.ts";
 import { decodeGranted, encodeGranted } from "./grant.ts";
-import { INSPECT_RESULT } from "./inspect.ts";
+import { INSPECT_RESULT, POSITIONAL_RESULT } from "./inspect.ts";
 import { JOB_COUNTS, JOB_RESULT, SCHEDULE } from "./jobs.ts";
 import { MOVE_TASKS } from "./move-tasks.ts";
 import { decodeOutcome, encodeOutcome } from "./outcome.ts";
@@ -48,6 +49,8 @@ const GRANTED = 2;
 // The tag 3 belonged to a reply of release 0.6.0, and must not be reused.
 /** A code and a message. A reason may follow if the receiver has the feature `failure-reasons`. */
 const FAILED = 6;
+/** An inspection result for or from a peer without the feature `named-fields`. */
+const INSPECTED_POSITIONAL = 9;
 const SENT_EACH = 19;
 /** A grant that follows the u16 group of its partition. */
 const GRANTED_BY = 20;
@@ -66,7 +69,6 @@ const REGULAR_REPLY = union<RegularReply>({
   listed: [5, { names: list(u16, text) }],
   "not-leader": [7, { leader: zeroAs(0, u16, nodeId) }],
   tasks: [8, { tasks: optional(MOVE_TASKS) }],
-  inspected: [9, { result: INSPECT_RESULT }],
   known: [16, { isKnown: bool }],
   watched: [17, { receivable: u48 }],
   drained: [18, { stage: oneOf(["sealed", "quiet", "finished", "accepting"]) }],
@@ -77,6 +79,7 @@ const REGULAR_REPLY = union<RegularReply>({
     { found: list(u8, struct<FoundResult>({ index: u8, result: optional(JOB_RESULT) })) },
   ],
   applied: [30, { index: u48 }],
+  inspected: [31, { result: INSPECT_RESULT }],
   described: [
     23,
     {
@@ -100,6 +103,14 @@ export function encodeReply(reply: EngineReply): Uint8Array {
   const writer = new ByteWriter(reply.kind === "granted" ? estimateBytes(reply) : undefined);
   writeReply(writer, reply);
   return reply.kind === "granted" ? writer.view() : writer.take();
+}
+
+/** Encodes the reply to an inspection query for a peer of release 1.3.0, without the fields that it does not know. */
+export function encodePositionalResult(result: InspectResult): Uint8Array {
+  const writer = new ByteWriter();
+  writer.u8(INSPECTED_POSITIONAL);
+  POSITIONAL_RESULT.write(writer, result);
+  return writer.take();
 }
 
 /** Returns enough room for an ordinary grant and its bodies, so that the writer copies the bodies only once. */
@@ -156,6 +167,11 @@ function readReply(reader: ByteReader): EngineReply | undefined {
     case FAILED:
       reader.skip(1);
       return decodeFailure(reader);
+    case INSPECTED_POSITIONAL: {
+      reader.skip(1);
+      const result = POSITIONAL_RESULT.read(reader);
+      return result && { kind: "inspected", result };
+    }
     default:
       return REGULAR_REPLY.read(reader);
   }

@@ -4,12 +4,13 @@ import { COUNTER_ROW_FIELDS, SUBSCRIPTION_LIMITS } from "@kqueuey/queue";
 import type { TopicReport, TopicRow, TopicSelection } from "../api/topic-report.ts";
 import { TOPIC_SELECTIONS_MAX } from "../api/topic-report.ts";
 import { QUEUE_ID } from "./field-codecs.ts";
+import { frozenStruct } from "./frozen-codecs.ts";
 
 const SELECTION = struct<TopicSelection>({
   queueId: QUEUE_ID,
   subscriptions: list(u16, u48, SUBSCRIPTION_LIMITS.recordsPerTopic),
 });
-const ROW = struct<TopicRow>({
+const ROW = frozenStruct<TopicRow>({
   ...COUNTER_ROW_FIELDS,
   discarded: u53,
   waiting: u32,
@@ -19,7 +20,7 @@ const ROW = struct<TopicRow>({
   publishedRate: u53,
   deliveredRate: u53,
 });
-const REPORT = struct<TopicReport>({
+const REPORT = frozenStruct<TopicReport>({
   queueId: QUEUE_ID,
   nextOutboxNumber: u53,
   rows: list(u16, ROW),
