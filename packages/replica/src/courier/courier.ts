@@ -51,7 +51,8 @@ import {
   SHIPMENT_BYTES_MAX,
 } from "./shipment-plan.ts";
 import { SilentGroups } from "./silent-groups.ts";
-import { type LaneResults, type RoutedLanes, SubscriptionLanes } from "./subscription-lanes.ts";
+import { type RoutedLanes, SubscriptionLanes } from "./subscription-lanes.ts";
+import { Operation, TargetGroups, type TargetState } from "./target-groups.ts";
 import type { TopicFollowUps } from "./topic-follow-ups.ts";
 
 /** While an outbox is not empty, the courier looks at it at least this often. */
@@ -93,10 +94,8 @@ export interface CourierDeps
 
 /** The private state of {@link Courier}, for the invariant checks. */
 export interface CourierInternals {
-  readonly busy: ReadonlySet<GroupId>;
-  readonly settling: ReadonlyMap<GroupId, LaneResults>;
+  readonly busy: ReadonlyMap<GroupId, TargetState>;
   readonly unansweredSinceMs: ReadonlyMap<GroupId, number>;
-  readonly shipsPending: number;
   readonly isRecalling: boolean;
 }
 
@@ -105,8 +104,7 @@ export class Courier implements LeaderTask {
   readonly arrivals: Arrivals = new Arrivals(() => this.#deps.machine());
   readonly followUpRuns: FollowUpRuns;
   readonly #deps: CourierDeps;
-  /** The target groups for which a command, a read or a call is in progress. */
-  readonly #busy = new Set<GroupId>();
+  readonly #targets = new TargetGroups();
   /** When the shipment to a group may be delivered again. */
   readonly #groupPauses = new RetryPauses();
   /** When messages may be shipped to a queue again. */
@@ -120,14 +118,8 @@ export class Courier implements LeaderTask {
   );
   readonly #subscriptions: SubscriptionLanes;
   readonly #addresses: ShipmentAddresses;
-  /** The results for the copies of each shipment whose settlement the next `ship` need not wait for. */
-  readonly #settling = new Map<GroupId, LaneResults>();
-  /** The groups whose `settleShipment` is proposed but not applied. They stay busy even if the next `ship` is refused. */
-  readonly #settlementsPending = new Set<GroupId>();
   /** When this leader first sent each shipment that has no results yet. */
   readonly #unansweredSinceMs = new Map<GroupId, number>();
-  /** The number of `ship` commands that are proposed but not applied, without those that only have copies. */
-  #shipsPending = 0;
   #isRecalling = false;
   #seenChanges = -1;
   #seenLeaderChanges = 0;
@@ -174,10 +166,8 @@ export class Courier implements LeaderTask {
   /** The state that the invariant checks read. */
   get internals(): CourierInternals {
     return {
-      busy: this.#busy,
-      settling: this.#settling,
+      busy: this.#targets.busy,
       unansweredSinceMs: this.#unansweredSinceMs,
-      shipsPending: this.#shipsPending,
       isRecalling: this.#isRecalling,
     };
   }
@@ -230,7 +220,8 @@ export class Courier implements LeaderTask {
     this.#groupPauses.prune(nowMs);
     this.#queuePauses.prune(nowMs);
     for (const group of transfers.inFlight) {
-      if (!this.#busy.has(group) && !this.#groupPauses.isPaused(group, nowMs)) this.#deliver(group);
+      const isIdle = this.#targets.stateOf(group).kind === "idle";
+      if (isIdle && !this.#groupPauses.isPaused(group, nowMs)) this.#deliver(group);
     }
     this.#serveLanes();
   }
@@ -325,7 +316,8 @@ export class Courier implements LeaderTask {
   }
 
   #canShip(group: GroupId): boolean {
-    if (this.#busy.has(group)) return this.#settling.has(group);
+    if (this.#targets.stateOf(group).kind !== "idle")
+      return this.#targets.settlingCopies(group) !== undefined;
     return !this.#deps.machine().transfers.inFlight.has(group);
   }
 
@@ -339,10 +331,9 @@ export class Courier implements LeaderTask {
     if (!this.#canShip(group)) return;
     // A pending shipment's messages still appear to wait. If their partition has changed since, a later message of the
     // same FIFO group could be shipped ahead of them.
-    const lanes = all.filter(
-      ({ target }) =>
-        this.#shipsPending === 0 || this.#addresses.target(target)?.partitions === undefined,
-    );
+    const lanes = this.#targets.isShippingFromQueues
+      ? all.filter(({ target }) => this.#addresses.target(target)?.partitions === undefined)
+      : all;
     if (lanes.length + expected.length === 0 && ofTopics === undefined) return;
     const statusOf = this.#deps.bodyStatuses();
     const number = transfers.lastNumber(group) + 1;
@@ -360,28 +351,25 @@ export class Courier implements LeaderTask {
     const runs = messages.length === 0 ? expected : [];
     const fromQueues = runs.reduce((sum, { count }) => sum + count, messages.length);
     const options = { turn: number, statusOf, copiesMax: SHIPMENT_ITEMS_MAX - fromQueues };
-    const settling = this.#settling.get(group);
+    const settling = this.#targets.settlingCopies(group);
     const copies = ofTopics && this.#subscriptions.plan(group, ofTopics, options, settling);
     this.#recall("discarded", [...discarded, ...(copies?.discarded ?? [])]);
     const count = fromQueues + (copies?.count ?? 0);
     if (count === 0) return;
-    this.#busy.add(group);
-    this.#settling.delete(group);
+    const proposal = new Operation();
+    this.#targets.beginShip(group, { proposal, hasQueueMessages: fromQueues > 0 });
     const writer = new ByteWriter();
     const items = [...messages, ...(copies?.items ?? [])];
     encodeShip(writer, { group, number, items, ranges: [...runs, ...(copies?.ranges ?? [])] });
     this.#addresses.begin(group, number);
     this.arrivals.begin(group, number);
-    if (fromQueues > 0) this.#shipsPending += 1;
-    this.#propose(writer.take(), count, () => {
-      if (fromQueues > 0) this.#shipsPending -= 1;
+    const ended = proposal.endsWith(() => {
+      this.#targets.endShip(group);
       // The runs may have found no message, and other lanes may have waited for this `ship`.
       if (runs.length > 0) this.#nextPollMs = 0;
-      if (settling !== undefined && this.#settlementsPending.has(group))
-        this.#settling.set(group, settling);
-      else this.#busy.delete(group);
       if (copies !== undefined) this.#subscriptions.onShipEnded(group);
     });
+    this.#propose(writer.take(), count, ended);
   }
 
   /** Reads the bodies of the shipment in flight to a group, and sends it. */
@@ -397,9 +385,10 @@ export class Courier implements LeaderTask {
       bodies,
       DELIVERY_BYTES_MAX,
     );
-    this.#busy.add(group);
+    const read = new Operation();
+    this.#targets.enter(group, { kind: "reading", read });
     const positionOf = (message: OutboxMessage) => bodies.positionOf(message) ?? bodies.refs.length;
-    const send = (records: readonly Uint8Array[]): void => {
+    const send = read.endsWith((records: readonly Uint8Array[]) => {
       // Encode at once, because the records share memory with the log.
       const command = encodeDelivery(
         { group: this.#deps.group, number, crc32: node.crc32 },
@@ -407,11 +396,9 @@ export class Courier implements LeaderTask {
         (message) => records[positionOf(message)],
         followUps.prepareDelivery(),
       );
-      if (!this.#unansweredSinceMs.has(group)) this.#unansweredSinceMs.set(group, this.#nowMs);
-      this.#call(group, { kind: "command", command, agesAtMs }, (reply) =>
-        this.#onReply(group, number, reply),
-      );
-    };
+      this.#send(group, number, { kind: "command", command, agesAtMs });
+    });
+    const failed = read.endsWith((failure: StoreFailure) => this.#onReadFailed(group, failure));
     if (bodies.refs.length === 0) {
       send([]);
       return;
@@ -419,18 +406,29 @@ export class Courier implements LeaderTask {
     node.readResponseBodies(
       bodies.refs,
       (result) => {
-        const read = { messages: shipment, positionOf, send, isStopped };
-        if (result.ok) followUps.filter({ records: result.value, ...read });
+        const delivery = { messages: shipment, positionOf, send, isStopped };
+        if (result.ok) followUps.filter({ records: result.value, ...delivery });
         node.later(() => {
           if (result.ok) node.released(result.value);
-          else this.#onReadFailed(group, result.failure);
+          else failed(result.failure);
         });
       },
       {
         // A purge releases the bodies, so a read that had to wait must not begin after one.
         isObsolete: () => isStopped() || countOf(transfers.shipment(group)) < countOf(messages),
-        dropped: () => this.#busy.delete(group),
+        dropped: read.endsWith(() => this.#targets.enter(group, { kind: "idle" })),
       },
+    );
+  }
+
+  #send(group: GroupId, number: number, request: EngineRequest): void {
+    if (!this.#unansweredSinceMs.has(group)) this.#unansweredSinceMs.set(group, this.#nowMs);
+    const call = new Operation();
+    this.#targets.enter(group, { kind: "delivering", call });
+    this.#call(
+      group,
+      request,
+      call.endsWith((reply) => this.#onReply(group, number, reply)),
     );
   }
 
@@ -457,7 +455,7 @@ export class Courier implements LeaderTask {
   }
 
   #retryLater(group: GroupId): void {
-    this.#busy.delete(group);
+    this.#targets.enter(group, { kind: "idle" });
     this.#groupPauses.record(group, this.#nowMs);
   }
 
@@ -472,18 +470,13 @@ export class Courier implements LeaderTask {
     const items = this.#deps.machine().transfers.items(group);
     const hasFollowUps = items.some(({ purpose }) => purpose === "follow-up");
     const overlapsNext = copies.size > 0 || (hasFollowUps && !reported.some(isRefusal));
-    if (overlapsNext) {
-      this.#settling.set(group, copies);
-      this.#nextPollMs = 0;
-    }
+    if (overlapsNext) this.#nextPollMs = 0;
+    const settlement = { proposal: new Operation(), copies: overlapsNext ? copies : undefined };
+    this.#targets.enter(group, { kind: "settling", settlement });
     const writer = new ByteWriter();
     encodeSettleShipment(writer, { group, number, results });
-    this.#settlementsPending.add(group);
-    this.#propose(writer.take(), results.length, () => {
-      this.#settlementsPending.delete(group);
-      // If the next `ship` has been proposed meanwhile, the group stays busy.
-      if (!overlapsNext || this.#settling.delete(group)) this.#busy.delete(group);
-    });
+    const ended = settlement.proposal.endsWith(() => this.#targets.endSettlement(group));
+    this.#propose(writer.take(), results.length, ended);
   }
 
   /** Pauses the targets that have refused messages, and changes each `noQueue` that is not final to `omitted`. */

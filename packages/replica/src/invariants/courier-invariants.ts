@@ -1,41 +1,51 @@
 /**
  * The invariants of the courier. See courier/courier.ts. It keeps only the steps that it has begun, so everything that
- * it remembers must correspond to a pending command or to a shipment in the replicated state. A step that it remembers
- * for longer would block an outbox until the next election.
+ * it remembers must correspond to an outstanding operation or to a shipment in the replicated state. A step that it
+ * remembers for longer would block an outbox until the next election.
  */
-import type { CourierInternals } from "../courier/courier.ts";
+import type { TargetState } from "../courier/target-groups.ts";
 import type { Replica } from "../group/replica.ts";
 import type { Leadership } from "../leader/leadership.ts";
 import { hasPendingCommands } from "./leadership-invariants.ts";
 
+/** What the leader has for one target group, apart from the courier's own state. */
+interface Evidence {
+  readonly isProposing: boolean;
+  readonly hasShipment: boolean;
+}
+
 /** Describes the first violated invariant, or returns undefined if all hold. */
 export function checkCourier({ machine }: Replica, leadership: Leadership): string | undefined {
   const { courier } = leadership.internals;
-  const steps = courier.internals;
-  for (const group of steps.settling.keys()) {
-    if (!steps.busy.has(group)) return `group ${group} is being settled, but is not busy`;
-  }
+  const { busy, unansweredSinceMs, isRecalling } = courier.internals;
   const isProposing = hasPendingCommands(leadership);
   if (!isProposing) {
-    const expectedBytes = courier.expected.bytes + courier.followUpRuns.expected.bytes;
-    const awaited = expectedBytes === 0 ? describeAwaitedCommand(steps) : "expected messages";
-    if (awaited !== undefined) return `the courier waits for ${awaited}, but no command is pending`;
+    if (courier.expected.bytes + courier.followUpRuns.expected.bytes > 0)
+      return "the courier waits for expected messages, but no command is pending";
+    if (isRecalling) return "the courier waits for a recall, but no command is pending";
   }
   const { inFlight } = machine.transfers;
-  if (steps.shipsPending > steps.busy.size)
-    return `${steps.shipsPending} ship commands are pending for ${steps.busy.size} busy groups`;
-  for (const group of steps.busy) {
-    if (!isProposing && !inFlight.has(group))
-      return `group ${group} is busy without a shipment or a pending command`;
+  for (const [group, state] of busy) {
+    const missing = findMissing(state, { isProposing, hasShipment: inFlight.has(group) });
+    if (missing !== undefined)
+      return `target group ${group} is in the state "${state.kind}" without ${missing}`;
   }
-  for (const group of steps.unansweredSinceMs.keys()) {
+  for (const group of unansweredSinceMs.keys()) {
     if (!inFlight.has(group)) return `group ${group} counts as unresponsive without a shipment`;
   }
   return undefined;
 }
 
-function describeAwaitedCommand(steps: CourierInternals): string | undefined {
-  if (steps.shipsPending !== 0) return `${steps.shipsPending} ship commands`;
-  if (steps.settling.size > 0) return "a settlement";
-  return steps.isRecalling ? "a recall" : undefined;
+/** Names something that the state needs and does not have. */
+function findMissing(
+  state: TargetState,
+  { isProposing, hasShipment }: Evidence,
+): string | undefined {
+  if ("ship" in state && !(isProposing && state.ship.proposal.isOutstanding))
+    return "a pending ship command";
+  if ("settlement" in state && !(isProposing && state.settlement.proposal.isOutstanding))
+    return "a pending settlement";
+  if ("read" in state && !state.read.isOutstanding) return "an outstanding read";
+  if ("call" in state && !state.call.isOutstanding) return "an outstanding call";
+  return "ship" in state || hasShipment ? undefined : "a shipment in flight";
 }

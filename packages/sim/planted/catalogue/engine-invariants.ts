@@ -1,4 +1,5 @@
 /** Planted bugs that corrupt the private state of the engine, at least one for each subject of its invariant checks. */
+import type { Fault } from "../../src/faults/fault.ts";
 import type { Plan } from "../../src/plan.ts";
 import type { PlantedBug } from "../bug.ts";
 import {
@@ -8,6 +9,7 @@ import {
   withDataGroups,
   withDeadLetterQueue,
   withFaults,
+  withRates,
   withSmallFiles,
 } from "../tuning.ts";
 
@@ -57,6 +59,30 @@ export const ENGINE_INVARIANT_BUGS: readonly PlantedBug[] = [
     caughtBy: ["engine-invariants"],
     plan: (plan) => withDeadLetterQueue(shortLeases(withDataGroups(plan))),
     seedsMax: 5,
+  },
+  {
+    name: "a-group-stays-busy-after-a-failed-delivery",
+    promise: "the courier repeats a delivery that has failed",
+    patches: [
+      {
+        file: "replica/src/courier/courier.ts",
+        find: 'this.#targets.enter(group, { kind: "idle" });\n    this.#groupPauses',
+        replace: "this.#groupPauses",
+      },
+    ],
+    caughtBy: ["engine-invariants"],
+    // One group is unavailable for longer than the timeout of a delivery.
+    plan: (plan) => {
+      const transfers = shortLeases(withDeadLetterQueue(withDataGroups(plan)));
+      const group = 1 + (plan.seed % 3);
+      const cut: Fault = { kind: "cut-group", atMs: 900, group, side: "all", durationMs: 7_000 };
+      return {
+        ...withRates(transfers, { abandon: 8_000 }),
+        faultyMs: 8_000,
+        faults: [cut],
+      };
+    },
+    seedsMax: 10,
   },
   {
     name: "a-cancelled-poll-keeps-waiting",
