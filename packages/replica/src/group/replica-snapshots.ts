@@ -62,12 +62,6 @@ export interface SnapshotInternals {
   readonly isRefounding: boolean;
 }
 
-/** The part of the snapshot transfers that the node reads, or drives while the replica is suspended. */
-export type SnapshotAccess = Pick<
-  ReplicaSnapshots,
-  "tick" | "query" | "loadCheckpoint" | "isBehindForSpace" | "internals"
->;
-
 /** The checkpoints of one replica, and the snapshots that it sends, receives and takes for backups. */
 export class ReplicaSnapshots {
   /** Takes this replica's snapshot for a backup of several groups. */

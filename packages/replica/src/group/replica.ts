@@ -34,6 +34,7 @@ import type { Ticket } from "../api/ticket.ts";
 import { Applier } from "../apply/applier.ts";
 import { ConsistencyChecker } from "../apply/consistency-checker.ts";
 import { AnchorWriter } from "../clock/anchor-writer.ts";
+import { scrubbedAnchor } from "../clock/clock-anchor.ts";
 import { ClusterClock } from "../clock/cluster-clock.ts";
 import { ServiceMonitor } from "../clock/service-monitor.ts";
 import { DedupSync } from "../dedup/dedup-sync.ts";
@@ -48,6 +49,7 @@ import {
 } from "../leader/group-maintenance.ts";
 import { Leadership } from "../leader/leadership.ts";
 import { ReceiveRegistry } from "../receives/receive-registry.ts";
+import { scrubbedDiscards } from "../repair/discarded-messages.ts";
 import { LostBodies } from "../repair/lost-bodies.ts";
 import { CheckpointScheduler } from "../snapshot/checkpoint-scheduler.ts";
 import type { FreezeSnapshot } from "../snapshot/freeze-snapshot.ts";
@@ -56,9 +58,20 @@ import type { RaftPacket } from "../wire/frame.ts";
 import type { SnapshotMessage } from "../wire/snapshot-message.ts";
 import type { WorkQueries } from "../workers/work-queries.ts";
 import type { ReplicaDeps } from "./replica-deps.ts";
-import { ReplicaSnapshots, type SnapshotAccess } from "./replica-snapshots.ts";
+import { ReplicaSnapshots } from "./replica-snapshots.ts";
 import { RunSchedule } from "./run-schedule.ts";
-import { scrubReplicaFiles } from "./scrubbed-files.ts";
+
+/** The part of the snapshot transfers that the node reads, or drives while the replica is suspended. */
+type SnapshotAccess = Pick<
+  ReplicaSnapshots,
+  "tick" | "query" | "loadCheckpoint" | "isBehindForSpace" | "internals"
+>;
+
+/** The private state of {@link Replica}, for the invariant checks. */
+interface ReplicaInternals {
+  readonly leadership: Leadership | undefined;
+  readonly receives: ReceiveRegistry;
+}
 
 /** The messages that a follower sends once it knows its leader. */
 const FOLLOWER_RESPONSES: ReadonlySet<RaftMessage["kind"]> = new Set([
@@ -125,7 +138,7 @@ export class Replica {
       isMetadataCurrent: () => deps.isMetadataCurrent(),
     });
     this.#anchorWriter = new AnchorWriter(this.#clock, deps);
-    scrubReplicaFiles(recovered.store, recovered, this.#anchorWriter, deps.crc32);
+    this.#addScrubbedFiles(recovered);
     this.dedupSync = new DedupSync(() => this.machine, deps);
     this.schedule = new RunSchedule(now.ms);
     this.#nowMs = now.ms;
@@ -162,6 +175,16 @@ export class Replica {
       failed: (what) => this.#storeFailed(what),
     });
     this.freezeSnapshot = this.#snapshots.freeze;
+  }
+
+  /** Registers the files that this replica keeps outside its store, so that the scrub verifies them too. */
+  #addScrubbedFiles({ discarded, dedupStore }: RecoveredReplica): void {
+    const { crc32 } = this.#deps;
+    this.#store.addScrubbedFiles(() => [
+      scrubbedAnchor(this.group, crc32, this.#anchorWriter),
+      scrubbedDiscards(discarded, this.group, crc32),
+      ...dedupStore.scrubbedFiles(),
+    ]);
   }
 
   #createApplier(
@@ -231,7 +254,7 @@ export class Replica {
   }
 
   /** The state that the invariant checks read. */
-  get internals(): { leadership: Leadership | undefined; receives: ReceiveRegistry } {
+  get internals(): ReplicaInternals {
     return { leadership: this.#leadership, receives: this.#receiveRegistry };
   }
 
@@ -545,7 +568,14 @@ export class Replica {
   #persisted(writeId: number, entries: readonly Entry[]): void {
     this.#raft.setTime(this.#nowMs);
     this.#raft.persisted(writeId);
-    // A node on a stale disk may campaign before the entries are applied, so their match vectors are recorded now.
+    this.#recordMatchVectors(entries);
+  }
+
+  /**
+   * Records match vectors as soon as their entries are durable, because a node on a stale disk may campaign before the
+   * entries are applied.
+   */
+  #recordMatchVectors(entries: readonly Entry[]): void {
     for (const entry of entries) {
       const vector = entry.kind === "commands" ? readMatchVector(entry.data) : undefined;
       if (vector !== undefined) this.#raft.recordMatchVector(entry, vector);

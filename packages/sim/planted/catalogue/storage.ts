@@ -173,7 +173,7 @@ export const STORAGE_BUGS: readonly PlantedBug[] = [
         replace: "",
       },
       {
-        file: "storage/src/wal/segment-head.ts",
+        file: "storage/src/wal/wal-writer.ts",
         find: '    if (segment.state === "active") continue;',
         replace: '    if (segment.state !== "sealed") continue;',
       },

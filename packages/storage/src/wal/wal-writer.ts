@@ -22,15 +22,14 @@ import {
 } from "@kqueuey/base";
 import type { DiskError, DiskResult } from "../io/disk.ts";
 import { entryBytesMax } from "./config.ts";
-import { ioFailure, NO_SPACE, SHORT_READ } from "./failures.ts";
 import { BLOCK_BYTES } from "./format.ts";
 import { type GroupLog, LOG_START } from "./group-log.ts";
 import type { GroupLogs } from "./group-logs.ts";
 import { PendingAppend } from "./pending-append.ts";
+import { encodeDetached, encodeSealed } from "./records.ts";
 import { expediteAppends, keptBytes, reservedBytes } from "./reserved-blocks.ts";
 import { SegmentAllocator } from "./segment-allocator.ts";
 import { rewrite, SegmentFiles } from "./segment-files.ts";
-import { buildHead } from "./segment-head.ts";
 import { buildDetaches, buildReclaims } from "./segment-release.ts";
 import { Segment, type SegmentTable, segmentPath } from "./segments.ts";
 import type {
@@ -52,7 +51,6 @@ import type {
   WalSpace,
   WalStats,
 } from "./types.ts";
-import { measureSpace } from "./wal-space.ts";
 import { WriteGroupBuilder } from "./write-group-builder.ts";
 import type { ActiveSegment, WalStart } from "./writer-state.ts";
 
@@ -73,6 +71,17 @@ interface InFlight {
 
 /** Maximum number of queued appends, however small they are. */
 const QUEUE_MAX = 65_536;
+/** The last ready segment is spare only while the active one can take the write in flight and a reclaim record. */
+const LEFT_BYTES_MIN = 4 * BLOCK_BYTES;
+
+const SHORT_READ: WalFailure = {
+  code: "io",
+  message: "a WAL segment is shorter than the data written to it",
+};
+const NO_SPACE: WalFailure = {
+  code: "no-space",
+  message: "not enough disk space for a WAL segment",
+};
 
 /** The implementation of `Wal`. */
 export class WalWriter implements Wal {
@@ -305,12 +314,22 @@ export class WalWriter implements Wal {
   }
 
   space(): WalSpace {
-    return measureSpace(this.#config.segmentBytes, this.#allocator, {
-      usedBytes: this.#segments.bytes,
-      active: this.#active,
-      isSwitching: this.#phase === "switching",
-      waitingBytes: this.#queuedBytes + this.#queue.size * BLOCK_BYTES,
-    });
+    const { segmentBytes } = this.#config;
+    const allocator = this.#allocator;
+    const active = this.#active;
+    // While the writer opens the next segment, the allocator no longer counts that segment.
+    const isSwitching = this.#phase === "switching";
+    const ahead = allocator.bytes + allocator.pendingBytes + (isSwitching ? segmentBytes : 0);
+    const rest = active === undefined || isSwitching ? 0 : active.segment.bytes - active.position;
+    const waiting = this.#queuedBytes + this.#queue.size * BLOCK_BYTES;
+    const left = rest - waiting;
+    return {
+      segmentBytes,
+      fileBytes: this.#segments.bytes + ahead,
+      unwrittenBytes: Math.max(0, ahead + left),
+      paddingBytes: Math.max(0, (active?.position ?? 0) - (active?.segment.dataBytes ?? 0)),
+      spareBytes: Math.max(0, allocator.bytes - (left >= LEFT_BYTES_MIN ? 0 : segmentBytes)),
+    };
   }
 
   surrenderSegment(): void {
@@ -380,12 +399,13 @@ export class WalWriter implements Wal {
     }
     const left = active.segment.bytes - active.position;
     this.#builder.begin(left);
-    if (active.position === 0) buildHead(this.#builder, this.#logs, this.#segments);
+    if (active.position === 0) this.#buildHead();
     const reclaimed = buildReclaims(this.#builder, this.#logs, this.#reclaims);
+    // With no segment ready, keep the last blocks for the records that free space, or no segment could ever be freed.
     if (this.#allocator.ready === 0) this.#builder.bound(left - keptBytes(active, this.#queue));
     const filled = this.#buildAppends(active);
     const progress = reclaimed.length > 0 || filled.progress;
-    // An empty write group that only confirms the previous write must not use that block either.
+    // An empty write group that only confirms the previous write must not use those blocks either.
     const waits = this.#queue.size + this.#reclaims.length > 0 || !this.#builder.hasSpace(0);
     if (!progress && waits) {
       assert(active.position > 0, "a record fits an empty segment");
@@ -400,9 +420,12 @@ export class WalWriter implements Wal {
     const next = this.#allocator.take();
     if (next === undefined) {
       if (this.#allocator.working) return;
-      if (this.#state.kind !== "closing") {
-        if (this.#queue.peek()?.failsWhenFull === true) this.#dropQueue(NO_SPACE);
-      } else if (this.#queue.size === 0 || !this.#allocator.allocateAnother()) this.#abandonQueue();
+      if (this.#state.kind === "closing") {
+        const isAllocating = this.#queue.size > 0 && this.#allocator.allocateAnother();
+        if (!isAllocating) this.#abandonQueue();
+      } else if (this.#queue.peek()?.failsWhenFull === true) {
+        this.#dropQueue(NO_SPACE);
+      }
       return;
     }
     this.#phase = "switching";
@@ -433,6 +456,18 @@ export class WalWriter implements Wal {
     this.#deps.disk.close(sealed.file, () => undefined);
   }
 
+  /** Adds the records of a segment head, which make the older segments' metadata redundant. */
+  #buildHead(): void {
+    for (const segment of this.#segments.values()) {
+      if (segment.state === "active") continue;
+      this.#record((into) => encodeSealed(into, segment.id, segment.lastGroup));
+      if (segment.isDetached) this.#record((into) => encodeDetached(into, segment.id, segment));
+    }
+    const [oldest] = this.#segments.values();
+    this.#logs.repeat(oldest?.id ?? 0, this.#record);
+    assert(this.#builder.hasSpace(0), "the state of all groups fits a segment");
+  }
+
   /** Moves as many queued appends as fit into the write group. */
   #buildAppends(active: ActiveSegment): {
     readonly completed: readonly PendingAppend[];
@@ -440,7 +475,9 @@ export class WalWriter implements Wal {
   } {
     const completed: PendingAppend[] = [];
     let progress = false;
-    for (let pending = this.#queue.peek(); pending; pending = this.#queue.peek()) {
+    for (;;) {
+      const pending = this.#queue.peek();
+      if (pending === undefined) break;
       const log = this.#logs.getOrCreate(pending.group);
       if (!pending.prefaced) {
         if (!this.#builder.hasSpace(pending.prefaceBytes)) break;
@@ -577,7 +614,9 @@ export class WalWriter implements Wal {
   }
 
   #dropQueue(failure: WalFailure): void {
-    for (let pending = this.#queue.shift(); pending; pending = this.#queue.shift()) {
+    for (;;) {
+      const pending = this.#queue.shift();
+      if (pending === undefined) break;
       this.#queuedBytes -= pending.bytes;
       pending.done({ ok: false, failure });
     }
@@ -594,4 +633,8 @@ export class WalWriter implements Wal {
       else done({ ok: false, failure: ioFailure(closed.error, "close") });
     });
   }
+}
+
+function ioFailure(cause: DiskError, what: string): WalFailure {
+  return { code: "io", message: `${what}: ${cause.message}`, cause };
 }
