@@ -15,6 +15,7 @@ import {
   validateCommand,
 } from "@kqueuey/queue";
 import { LOST_BODY, type StoreFailure } from "@kqueuey/storage";
+import type { EmptyReceive } from "../src/api/empty-receive.ts";
 import type { EngineReply, PollRole } from "../src/api/engine-request.ts";
 import type { Ticket } from "../src/api/ticket.ts";
 import { DeliveryBarrier } from "../src/courier/delivery-barrier.ts";
@@ -53,6 +54,7 @@ export class ReceiveHarness {
   /** The number of grants whose bodies were released. */
   released = 0;
   readonly failures: StoreFailure[] = [];
+  readonly emptyReceives: EmptyReceive[] = [];
   /** The tasks deferred to the engine's next run. If undefined, they run immediately. */
   deferred: (() => void)[] | undefined;
   #index = 0;
@@ -79,6 +81,7 @@ export class ReceiveHarness {
       barrier: new DeliveryBarrier(deliveryBarrierDefaults(() => this.machine)),
       registry: this.#registry,
       paused: this.paused,
+      emptyReceive: (event) => this.emptyReceives.push(event),
       lost: new LostBodies({
         crc32: () => 0,
         store: { lostBodies: () => [] },

@@ -336,6 +336,9 @@ class ServerNode implements RunningServer {
       },
       roleChanged: (group, state) => logger.info("raft.role", { group, ...state }),
       served: (call) => this.#callLog.served(call),
+      ...(this.#config.logLevel === "debug" && {
+        emptyReceive: (event) => logger.debug("receive.empty", { ...event }),
+      }),
       members: (members) => this.#peers.setPeers(peersOf(members, this.#config.nodeId)),
       checkpointing: (group, running) => checkpointChannel.publish({ group, running }),
       applied: (_group, _entry, machine) => this.#settings.applied(machine),

@@ -3,6 +3,7 @@ import type { GroupId, NodeId, WaitLimits } from "@kqueuey/base";
 import type { DrainWindows, QueueMachine } from "@kqueuey/queue";
 import type { Entry, RaftConfig, SoftState } from "@kqueuey/raft";
 import type { GroupStoreLimits, MemberAddress, OpenRejection, SyncMode } from "@kqueuey/storage";
+import type { EmptyReceiveEvents } from "./empty-receive.ts";
 import type { ServedCall } from "./engine-request.ts";
 
 /** The settings of one node. */
@@ -98,7 +99,7 @@ export interface PacingLimits {
 }
 
 /** The callbacks through which the engine notifies its host. */
-export interface NodeEvents {
+export interface NodeEvents extends EmptyReceiveEvents {
   /** The engine has stopped on a fatal error, and the process must exit. */
   fatal(reason: string): void;
   /**

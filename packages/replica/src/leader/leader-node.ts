@@ -2,6 +2,7 @@
 
 import type { BufferPool, Crc32, GroupId, NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
+import type { EmptyReceiveEvents } from "../api/empty-receive.ts";
 import type { EngineReply, EngineRequest } from "../api/engine-request.ts";
 import type { CopyPermission, MessageFilter, SliceRunner } from "../api/ports.ts";
 import type { MemoryMonitor } from "../budgets/memory-monitor.ts";
@@ -11,7 +12,7 @@ import type { PausedQueues } from "../receives/paused-queues.ts";
 import type { TickSource } from "../schedules/tick-source.ts";
 
 /** The collaborators and callbacks that the node engine supplies to a leader. */
-export interface LeaderNode {
+export interface LeaderNode extends EmptyReceiveEvents {
   /** Reads the message bodies for a response. The read waits while the memory budget for responses is exhausted. */
   readonly readResponseBodies: BudgetedRead;
   readonly paused: PausedQueues;

@@ -121,7 +121,10 @@ export class NodeEngine {
     this.#stager = stager;
     this.#router = router;
     this.#dispatcher = dispatcher;
-    this.partitions = createPartitionRouter(config, this, this.#replicas.budgets, ports);
+    this.partitions = createPartitionRouter(config, this, this.#replicas.budgets, {
+      wake: () => ports.wake(),
+      emptyReceive: events.emptyReceive,
+    });
     this.#repair = createNodeRepair(ports, this.#replicas, {
       links: this.#peers.links,
       later: (task) => this.#later(task),

@@ -62,7 +62,7 @@ export function createPartitionRouter(
     replica(group: GroupId): { readonly machine: Pick<QueueMachine, "catalogueEntry"> } | undefined;
   },
   budgets: PartitionRouterLimits["budgets"],
-  ports: Pick<PartitionDeps, "wake">,
+  host: Pick<PartitionDeps, "wake" | "emptyReceive">,
 ): PartitionRouter {
   const { requestTimeoutMs: timeoutMs, callsMax: pollsMax, limits } = config;
   return new PartitionRouter(
@@ -76,7 +76,7 @@ export function createPartitionRouter(
       leaderOf: (group) => node.leaderOf(group),
       isCutOffFrom: (group) => node.health.isolation.isCutOffFrom(node.leaderOf(group)),
       localEntry: (queueId) => node.replica(METADATA_GROUP)?.machine.catalogueEntry(queueId),
-      wake: () => ports.wake(),
+      ...host,
     },
   );
 }

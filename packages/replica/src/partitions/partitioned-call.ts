@@ -2,12 +2,13 @@
 import type { GroupId, NodeId } from "@kqueuey/base";
 import { describeUnavailablePartition } from "@kqueuey/contract";
 import type { CatalogueEntry, Partition, QueueId, RejectionReason } from "@kqueuey/queue";
+import type { EmptyReceiveEvents } from "../api/empty-receive.ts";
 import type { EngineReply, RequestHandle, TracedRequest } from "../api/engine-request.ts";
 import { failure } from "../api/engine-request.ts";
 import type { ReportedDuplicates } from "./reported-duplicates.ts";
 
 /** What the routing of partitioned queues needs from its node. */
-export interface PartitionDeps {
+export interface PartitionDeps extends EmptyReceiveEvents {
   readonly id: NodeId;
   /** Sends a request to a group's leader. `done` is called once unless the call is cancelled, possibly synchronously. */
   call(group: GroupId, request: TracedRequest, done: (reply: EngineReply) => void): RequestHandle;

@@ -14,7 +14,7 @@ import {
 } from "@kqueuey/queue";
 import { type EngineReply, failure, type ReceiveRequest } from "../api/engine-request.ts";
 import { CUT_OFF } from "../health/isolation.ts";
-import { emptyGrant } from "../receives/empty-grant.ts";
+import { type EmptyReporter, emptyGrant, emptyReply } from "../receives/empty-grant.ts";
 import { SHARE_AFTER_MS } from "../receives/waiters.ts";
 import {
   isRejected,
@@ -95,6 +95,7 @@ export class PollLine {
   readonly #queueId: QueueId;
   readonly #router: PollLineDeps;
   readonly #sources: Sources;
+  readonly #reportEmpty: EmptyReporter;
   /** The receives that are not in line: new, asking, sweeping or at a partition. */
   readonly #active = new Set<Poll>();
   /** The long polls in line that have had their turn in vain, those that have not had one yet, and the spare ones. */
@@ -108,6 +109,9 @@ export class PollLine {
   constructor(deps: PartitionDeps, queueId: QueueId, router: PollLineDeps) {
     this.#queueId = queueId;
     this.#router = router;
+    const { emptyReceive } = deps;
+    this.#reportEmpty =
+      emptyReceive && ((id, reason) => emptyReceive({ queue: deps.localEntry(id)?.name, reason }));
     this.#sources = new Sources(deps, queueId, {
       changed: () => router.changed(),
       gone: () => this.#endAllAsDeleted(),
@@ -238,7 +242,7 @@ export class PollLine {
     if (sources.isRefreshing) return;
     const { result } = poll;
     if (result === "empty") {
-      if (this.#nowMs >= poll.untilMs) poll.call.end(emptyGrant(this.#queueId));
+      if (this.#nowMs >= poll.untilMs) this.#endEmpty(poll);
       else if (!poll.hasWaited && this.#router.isFull()) poll.call.end(TOO_MANY);
       else this.#wait(poll, this.#lines[0]);
       return;
@@ -247,6 +251,10 @@ export class PollLine {
     const deadlineMs = poll.startedMs + poll.request.waitMs + this.#router.timeoutMs;
     if (!mayBeElecting || this.#nowMs >= deadlineMs)
       poll.call.end(result ?? sources.listFailure ?? NO_LEADER);
+  }
+
+  #endEmpty(poll: Poll): void {
+    poll.call.end(emptyReply(emptyGrant(this.#queueId), "partitions-empty", this.#reportEmpty));
   }
 
   #wait(poll: Poll, line: Set<Poll>): void {
@@ -308,7 +316,7 @@ export class PollLine {
     for (const line of this.#lines) {
       for (const poll of line) {
         if (this.#nowMs < poll.untilMs) this.#nextEndMs = Math.min(this.#nextEndMs, poll.untilMs);
-        else if (hasLeader) poll.call.end(emptyGrant(this.#queueId));
+        else if (hasLeader) this.#endEmpty(poll);
         else {
           // An empty response would hide the outage, so the receive waits for a leader like a short poll.
           this.#leaveLine(poll);

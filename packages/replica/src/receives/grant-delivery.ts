@@ -14,6 +14,7 @@ import { REPEAT_REQUEST } from "../courier/reply-waits.ts";
 import type { LeaderContext } from "../proposals/leader-context.ts";
 import type { LostBodies } from "../repair/lost-bodies.ts";
 import { bodyRangesOf } from "./body-ranges.ts";
+import { type EmptyReporter, emptyReply } from "./empty-grant.ts";
 import { GrantOwnership } from "./grant-ownership.ts";
 import type { Receive } from "./receive-registry.ts";
 import { undoGrantCommand } from "./undo-grant.ts";
@@ -38,6 +39,7 @@ interface RegisteredReceives {
   unregister(receive: Receive): void;
   /** Unregisters a receive and replies to it. */
   reply(waiter: Waiter, reply: EngineReply): void;
+  readonly reportEmpty: EmptyReporter;
 }
 
 type Records = readonly Uint8Array[];
@@ -148,7 +150,8 @@ export class GrantDelivery {
     const reply = this.#deps.lost.withholdLost(grant, records, this.#receives.nowMs() - grantedMs);
     // If lost bodies were removed, the reply has a new array, so the caller cannot release the original one.
     if (reply.records !== records) this.#deps.released(records);
-    receive.ticket.reply(reply);
+    if (reply.grant.count > 0) receive.ticket.reply(reply);
+    else receive.ticket.reply(emptyReply(reply.grant, "bodies-lost", this.#receives.reportEmpty));
   }
 
   /** Returns true if all messages of a grant still exist and are leased under its tokens. */

@@ -386,14 +386,27 @@ describe("a forwarded request", () => {
     [["crashed-twice"], new Uint8Array(0)],
   ] as const)("a peer with the features %j is sent the crashes %o", (features, sent) => {
     const grantWith = (crashedTwice: Uint8Array | undefined): EngineReply => {
-      const empty = emptyGrant(queueId(1));
-      return { ...empty, grant: { ...empty.grant, crashedTwice } };
+      const grant = { ...emptyGrant(queueId(1)), crashedTwice };
+      return { kind: "granted", grant, records: [], checked: true };
     };
     bench.peerFeatures = features;
     forward(7);
     bench.executed[0]?.ticket.reply(grantWith(new Uint8Array(0)));
     expect(bench.sent).toMatchObject([{ frame: { reply: encodeReply(grantWith(sent)) } }]);
   });
+
+  test.each([
+    [[], [9, 0]],
+    [["named-fields"], [31, 8, 1, 0, 4, ...Buffer.from("kind"), 5, 8, ...Buffer.from("no-queue")]],
+  ] as const)(
+    "a peer with the features %j gets an inspection result in its form",
+    (features, sent) => {
+      bench.peerFeatures = features;
+      forward(7);
+      bench.executed[0]?.ticket.reply({ kind: "inspected", result: { kind: "no-queue" } });
+      expect(bench.sent).toMatchObject([{ frame: { reply: Uint8Array.from(sent) } }]);
+    },
+  );
 
   test("a duplicate of a rejected request is rejected again without being executed", () => {
     for (let serial = 0; serial < 1_001; serial++) {
