@@ -82,8 +82,7 @@ export type ListQueueStatsResponse = Message<"kqueuey.v1.ListQueueStatsResponse"
   queueCount: number;
 
   /**
-   * With `omit_managed`, the totals that count the messages of the omitted queues only as `dead_letters`. It is absent
-   * until the cluster has feature level 7.
+   * With `omit_managed`, the totals that count the messages of the omitted queues only as `dead_letters`.
    */
   ownerTotal?: QueueStats | undefined;
 };
@@ -504,7 +503,7 @@ export type ListWorkersResponse = Message<"kqueuey.v1.ListWorkersResponse"> & {
   hasMore: boolean;
 
   /**
-   * It covers all workers, including unlisted and departed ones. Absent below feature level 9.
+   * It covers all workers, including unlisted and departed ones.
    */
   work?: QueueWork | undefined;
 };
@@ -688,8 +687,7 @@ export type QueueWorker = Message<"kqueuey.v1.QueueWorker"> & {
   isBusy: boolean;
 
   /**
-   * The host that it has reported, or else the host or address in its name. This and the following fields need feature
-   * level 9.
+   * The host that it has reported, or else the host or address in its name.
    */
   host: string;
 
@@ -806,7 +804,7 @@ export const InspectService: GenService<{
     output: typeof ListWorkersResponseSchema;
   },
   /**
-   * Returns the workers of all queues that the caller may inspect. It needs feature level 9. Errors: UNSUPPORTED.
+   * Returns the workers of all queues that the caller may inspect.
    *
    * @generated from rpc kqueuey.v1.InspectService.ListClusterWorkers
    */

@@ -318,7 +318,7 @@ export type PeekedMessage = Message<"kqueuey.v1.PeekedMessage"> & {
   publishId?: string | undefined;
 
   /**
-   * Set for a message in flight, from feature level 9.
+   * Set for a message in flight.
    */
   heldBy?: JobHolder | undefined;
 };
@@ -441,7 +441,7 @@ export type ExplainMessageResponse = Message<"kqueuey.v1.ExplainMessageResponse"
   postponements?: number | undefined;
 
   /**
-   * Set for a message in flight, from feature level 9.
+   * Set for a message in flight.
    */
   heldBy?: JobHolder | undefined;
 };
