@@ -20,6 +20,7 @@ const withSuffix = (suffix: (typeof SUFFIXES)[number]): string =>
 /** The slowest files. If they started last, they would run alone while the other cores are idle. */
 const LONGEST = [
   SMOKE_TEST,
+  "packages/stack/test/endings/endings.test.ts",
   "packages/sim/test/disks/uneven-disks.extended.test.ts",
   "packages/server/src/api/sqs/cluster-conformance.extended.test.ts",
   "packages/sim/src/run.property.campaign.test.ts",

@@ -9,7 +9,7 @@ import { suites } from "./suites.ts";
 
 const REPORTS = ".kqueuey/checks";
 
-const HELP = `npm test                       the quick unit tests and one test of a real cluster
+const HELP = `npm test                       the unit and script tests, one seed of each simulator, and a real cluster
 npm run test:core              the other tests that every supported Node version must pass
 npm run check                  the static checks and the unit, script and property tests
 .ci/run                        the gate: npm test, npm run test:core and npm run test:gate

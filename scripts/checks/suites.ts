@@ -109,10 +109,15 @@ export function suites(
       progressPath,
     };
   };
-  const slowKinds = ["slow-unit", "script", "property"] as const;
-  const quick = vitest("quick unit tests and cluster smoke test", "unit", "smoke");
-  const slow = vitest("slow unit, script and property tests", ...slowKinds);
-  const inProcess = vitest("unit, script and property tests", "unit", ...slowKinds);
+  const slowKinds = ["slow-unit", "property"] as const;
+  const quick = [
+    vitest("quick unit, script and cluster smoke tests", "unit", "script", "smoke"),
+    // These are the first seeds with data groups, job control and topics, and with three nodes.
+    simulation("engine", 4, 4),
+    simulation("stack", 3, 3),
+  ];
+  const slow = vitest("slow unit and property tests", ...slowKinds);
+  const inProcess = vitest("unit, script and property tests", "unit", "script", ...slowKinds);
   const system = vitest("core system tests", "system");
   const campaigns = vitest("campaigns", "campaign");
   const boundaries = vitest("boundary tests", "boundary");
@@ -139,7 +144,7 @@ export function suites(
     paths.length > 0
       ? [[BUILD], [TOOLS, DOCS_SITE], [withAllReleases(vitest("selected tests"))]]
       : [
-          [quick],
+          quick,
           ...core,
           [TOOLS, ...deterministic, DOCS_SITE, EQUIVALENCE],
           [simulation("engine", 41, 200), PLANTED_BUGS, simulation("stack", 91, 260), OTHER_COSTS],
@@ -148,7 +153,7 @@ export function suites(
         ];
   return new Map([
     ["check", [[BUILD], STATIC, [inProcess]]],
-    ["quick", [[quick]]],
+    ["quick", [quick]],
     ["core", core],
     ["gate", [[BUILD], deterministic, [live({ ...boundaries, env: cached })]]],
     ["full", full],
@@ -163,7 +168,8 @@ function simulation(
   ...flags: readonly string[]
 ): Check {
   const seeds = ["--first", String(first), "--seeds", String(last - first + 1)];
-  return check(`${simulator} simulation, seeds ${first} to ${last}`, [
+  const range = first === last ? `seed ${first}` : `seeds ${first} to ${last}`;
+  return check(`${simulator} simulation, ${range}`, [
     ...TSX,
     SIMULATORS[simulator],
     ...seeds,

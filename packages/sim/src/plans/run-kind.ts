@@ -29,7 +29,7 @@ export const PARTS_WITH_GROUPS = ["partitions", "jobs", "topics", "migration", "
 /** Old data can have jobs from this feature level on. */
 export const JOBS_LEVEL = 5;
 
-/** The parts of each last digit, starting with 0. `npm test` runs the seeds 1 to 4. */
+/** The parts of each last digit, starting with 0. `npm test` runs the seed 4, which has the most parts. */
 const KINDS: readonly (readonly (keyof RunKind)[])[] = [
   ["groups", "migration"],
   ["groups", "jobs"],

@@ -2,6 +2,8 @@
  * Crosses the client's kinds of handlers with the events that can end a job, and states for each cell how often the
  * work is finished and what becomes of the job. The files endings.test.ts in test/system have the cells that need real
  * processes.
+ *
+ * The file is slow but has no suffix, because `npm test` must fail if a worker can lose a job.
  */
 import type { ClusterClient, WorkOptions } from "@kqueuey/client";
 import { expect, test } from "vitest";
