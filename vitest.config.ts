@@ -13,7 +13,7 @@ const dev = { resolve: { conditions: ["dev"] }, ssr: { resolve: { conditions: ["
 /** The folders whose tests import the sources. The suffix of a file decides which project runs it. */
 const SOURCE_FOLDERS =
   "{packages/*/{src,test,planted},test/*/src,scripts,examples/*/src,bench/src}";
-const SUFFIXES = ["slow", "script", "property", "campaign", "extended"] as const;
+const SUFFIXES = ["slow", "script", "mock", "property", "campaign", "extended"] as const;
 const withSuffix = (suffix: (typeof SUFFIXES)[number]): string =>
   `${SOURCE_FOLDERS}/**/*.${suffix}.test.ts`;
 
@@ -120,13 +120,14 @@ export default defineConfig({
       },
       { ...dev, test: { name: "smoke", ...UNIT, include: [SMOKE_TEST] } },
       { ...dev, test: { name: "slow-unit", ...UNIT, include: [withSuffix("slow")] } },
+      { ...dev, test: { name: "script", ...UNIT, include: [withSuffix("script")] } },
       {
         ...dev,
         test: {
-          name: "script",
+          name: "mock",
           testTimeout: 180_000,
-          // These files mock modules or update snapshots, so they need Vite's module runner.
-          include: [withSuffix("script")],
+          // These files mock modules, so they need Vite's module runner.
+          include: [withSuffix("mock")],
         },
       },
       {

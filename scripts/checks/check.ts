@@ -34,6 +34,7 @@ export type TestKind =
   | "smoke"
   | "slow-unit"
   | "script"
+  | "mock"
   | "property"
   | "campaign"
   | "system"

@@ -85,9 +85,9 @@ describe("test reports", () => {
     expect(kindOf("/r/packages/raft/src/elections.script.test.ts")).toBe("script");
     expect(kindOf("/r/packages/raft/src/safety.property.test.ts")).toBe("property");
     expect(kindOf("/r/test/system/cluster/smoke.test.ts")).toBe("smoke");
-    expect(kindOf("/r/packages/replica/src/budgets/memory-budget.test.ts")).toBe("slow-unit");
+    expect(kindOf("/r/packages/replica/src/budgets/memory-budget.slow.test.ts")).toBe("slow-unit");
     expect(kindOf("/r/test/system/cluster/crash.test.ts")).toBe("system");
-    expect(kindOf("/r/packages/sim/src/run.property.test.ts")).toBe("campaign");
+    expect(kindOf("/r/packages/sim/src/run.property.campaign.test.ts")).toBe("campaign");
     expect(kindOf("/r/test/system/faults/power.test.ts")).toBe("extended");
     expect(kindOf("/r/scripts/checks/report.test.ts")).toBe("unit");
   });

@@ -76,6 +76,7 @@ export function slowestOf(files: readonly TimedFile[]): TimedFile[] {
 const KINDS_BY_SUFFIX: ReadonlyMap<string | undefined, TestKind> = new Map([
   ["slow", "slow-unit"],
   ["script", "script"],
+  ["mock", "mock"],
   ["property", "property"],
   ["campaign", "campaign"],
   ["extended", "extended"],

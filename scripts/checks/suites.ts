@@ -109,7 +109,7 @@ export function suites(
       progressPath,
     };
   };
-  const slowKinds = ["slow-unit", "property"] as const;
+  const slowKinds = ["slow-unit", "mock", "property"] as const;
   const quick = [
     vitest("quick unit, script and cluster smoke tests", "unit", "script", "smoke"),
     // These are the first seeds with data groups, job control and topics, and with three nodes.
