@@ -39,7 +39,6 @@ interface ReplicaSnapshotsDeps {
     | "checkpointing"
     | "fullPeers"
     | "diskSpace"
-    | "understands"
     | "isStorageFull"
   >;
   readonly store: GroupStore;
@@ -231,7 +230,7 @@ export class ReplicaSnapshots {
     const bodyBytesMax = Math.floor(
       Math.min((store.liveBytes() - 1) / 2, node.diskSpace.snapshotRoomBytes),
     );
-    if (leader !== 0 && bodyBytesMax >= 0 && node.understands(leader, "snapshot-requests"))
+    if (leader !== 0 && bodyBytesMax >= 0)
       node.sendSnapshot(leader, { kind: "request", lastIndex, bodyBytesMax });
   }
 

@@ -224,16 +224,6 @@ export class ForwardedRequests {
   #encodeFor(peer: NodeId, reply: EngineReply): Uint8Array {
     if (reply.kind === "inspected" && !this.#deps.understands(peer, "named-fields"))
       return encodePositionalResult(reply.result);
-    return encodeReply(this.#readableBy(peer, reply));
-  }
-
-  /** Returns the reply without the fields that the peer's release cannot decode. */
-  #readableBy(peer: NodeId, reply: EngineReply): EngineReply {
-    if (reply.kind === "failed" && !this.#deps.understands(peer, "failure-reasons"))
-      return failure(reply.code, reply.message);
-    const hasCrashes = reply.kind === "granted" && reply.grant.crashedTwice !== undefined;
-    if (hasCrashes && !this.#deps.understands(peer, "crashed-twice"))
-      return { ...reply, grant: { ...reply.grant, crashedTwice: undefined } };
-    return reply;
+    return encodeReply(reply);
   }
 }

@@ -9,7 +9,7 @@ import {
   TransientMap,
   term,
 } from "@kqueuey/base";
-import { COMMAND, queueId } from "@kqueuey/queue";
+import { COMMAND } from "@kqueuey/queue";
 import { beforeEach, describe, expect, test, vi } from "vitest";
 import { routerDefaults } from "../../test/default-deps.ts";
 import {
@@ -20,7 +20,6 @@ import {
   type TracedRequest,
 } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
-import { emptyGrant } from "../receives/empty-grant.ts";
 import { decodeFrame, type Frame } from "../wire/frame.ts";
 import { decodeReply, encodeReply } from "../wire/reply.ts";
 import { decodeRequest, encodeRequest } from "../wire/request.ts";
@@ -131,21 +130,6 @@ describe("a call", () => {
     expect(bench.take()).toHaveLength(1);
     expect(bench.replies).toMatchObject([{ code: "THROTTLED" }, { code: "THROTTLED" }]);
   });
-
-  test.each([
-    [[], undefined],
-    [["replay-polls"], "replay"],
-  ] as const)(
-    "a leader with the features %j is sent a replay with the role %s",
-    (features, role) => {
-      bench.peerFeatures = features;
-      const replay = { ...RECEIVE, waitMs: 0, role: "replay" } as const;
-      bench.call(replay);
-      expect(bench.sent).toMatchObject([
-        { frame: { request: encodeRequest({ ...replay, role }) } },
-      ]);
-    },
-  );
 
   test("a call waits for a leader and is retried as soon as the leader changes", () => {
     bench.leader = 0;
@@ -368,31 +352,6 @@ describe("a forwarded request", () => {
     forward(9, FIND, "c1");
     bench.executed[2]?.ticket.reply(failure("THROTTLED", "later"));
     expect(bench.served[1]).toEqual({ ...call, durationMs: 0, result: "THROTTLED" });
-  });
-
-  test.each([
-    [[], undefined],
-    [["failure-reasons"], "memory-full"],
-  ] as const)("a peer with the features %j is sent the failure reason %s", (features, reason) => {
-    bench.peerFeatures = features;
-    forward(7);
-    bench.executed[0]?.ticket.reply(failure("THROTTLED", "later", "memory-full"));
-    const reply = encodeReply(failure("THROTTLED", "later", reason));
-    expect(bench.sent).toMatchObject([{ frame: { reply } }]);
-  });
-
-  test.each([
-    [[], undefined],
-    [["crashed-twice"], new Uint8Array(0)],
-  ] as const)("a peer with the features %j is sent the crashes %o", (features, sent) => {
-    const grantWith = (crashedTwice: Uint8Array | undefined): EngineReply => {
-      const grant = { ...emptyGrant(queueId(1)), crashedTwice };
-      return { kind: "granted", grant, records: [], checked: true };
-    };
-    bench.peerFeatures = features;
-    forward(7);
-    bench.executed[0]?.ticket.reply(grantWith(new Uint8Array(0)));
-    expect(bench.sent).toMatchObject([{ frame: { reply: encodeReply(grantWith(sent)) } }]);
   });
 
   test.each([

@@ -398,7 +398,7 @@ export class Router {
       return;
     }
     if (leader !== 0 && leader !== this.#deps.id) {
-      const request = this.#readableBy(leader, this.#withCurrentTimes(call));
+      const request = this.#withCurrentTimes(call);
       const frame = controlFrame({
         kind: "request",
         serial: call.serial,
@@ -444,12 +444,6 @@ export class Router {
     if (!this.#deps.isCutOffFrom(group) || isUndo(request)) return false;
     const startedMs = deadlineMs - this.#timeoutMs - ("waitMs" in request ? request.waitMs : 0);
     return group !== METADATA_GROUP || this.#nowMs - startedMs >= CUT_OFF_WAIT_MS;
-  }
-
-  /** A leader of release 1.2.0 gets a replay as an ordinary retry. */
-  #readableBy(peer: NodeId, request: TracedRequest): TracedRequest {
-    if (request.kind !== "receive" || request.role !== "replay") return request;
-    return this.#deps.understands(peer, "replay-polls") ? request : { ...request, role: undefined };
   }
 
   #withCurrentTimes(call: Call): TracedRequest {

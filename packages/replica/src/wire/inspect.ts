@@ -191,7 +191,6 @@ function writeExplained(
     ]),
   );
   if (why.restriction !== undefined) RESTRICTION.write(writer, why.restriction);
-  // Postponements are counted only from feature level 7, so no node of an earlier release receives this byte.
   if (why.postponements !== undefined) writer.u8(why.postponements);
   writer.u32(result.waiting);
   writer.u48(result.lastReceiveAgoMs === undefined ? 0 : Math.floor(result.lastReceiveAgoMs) + 1);

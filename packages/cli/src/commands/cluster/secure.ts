@@ -48,11 +48,7 @@ export function addClusterSecure(parent: Command, context: CliContext): void {
 const SECRET_BYTES = 30;
 
 function recoveryAdvice(id: string, secret: string): string {
-  return (
-    "if authentication is now enabled, the administrator's access key is " +
-    `KQUEUEY_ACCESS_KEY=${id}:${secret}. If that key is rejected, the node is older than this ` +
-    "command: add a key to its accessKeysFile, set auth: all, and restart it"
-  );
+  return `if authentication is now enabled, the administrator's access key is KQUEUEY_ACCESS_KEY=${id}:${secret}`;
 }
 
 const NEXT_STEP = `Give each application its own access key with limited rights:

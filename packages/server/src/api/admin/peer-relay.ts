@@ -55,7 +55,7 @@ export class PeerRelay {
     this.#handlers.set(path, handler);
   }
 
-  /** Returns the peer's response, or undefined if the request was not sent because the peer is down or too old. */
+  /** Returns the peer's response, or undefined if the request was not sent because the peer is down. */
   async call(to: NodeId, request: PlainRequest): Promise<PlainResponse | undefined> {
     const { path, body } = request;
     if (!this.#deps.isAvailable(to)) return undefined;
