@@ -1,7 +1,9 @@
 /** Tests the client's basic operations: send, receive, acknowledge, administration and close. */
+
 import { inspect } from "node:util";
 import { KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";
+import { moveTasksOf } from "./admin/move-tasks.ts";
 import type { ClientOptions, ClusterClient } from "./api/client-types.ts";
 import type { Transport } from "./api/transport.ts";
 import { createClient } from "./client.ts";
@@ -42,7 +44,7 @@ test("a message is received with all its properties and is deleted by ack", asyn
     text: "größe",
     traceHeader: "Root=1-x",
     sender: "anonymous",
-    receiveCount: 1,
+    attempt: 1,
     fencingToken: 1,
     deadLetterSource: undefined,
   });
@@ -57,7 +59,7 @@ test("a logged or serialised message shows only its main fields", async () => {
   const { queue } = await start();
   await queue.send({ body: "größe", attributes: { kind: "test" } });
   const [message] = await queue.receive({ waitMs: 0 });
-  const shown = { queue: "q", text: "größe", attributes: { kind: "test" }, receiveCount: 1 };
+  const shown = { queue: "q", text: "größe", attributes: { kind: "test" }, attempt: 1 };
   expect(JSON.parse(JSON.stringify(message))).toEqual({ id: message?.id, ...shown });
   expect(inspect(message)).toBe(inspect({ id: message?.id, ...shown }));
 });
@@ -83,14 +85,14 @@ test("a lease expires at its deadline, and ack and extend return false afterward
   expect(first?.remainingMs()).toBe(10_000);
   await cluster.advance(10_000);
   const [second] = await queue.receive({ waitMs: 0 });
-  expect(second?.receiveCount).toBe(2);
+  expect(second?.attempt).toBe(2);
   expect(await first?.ack()).toBe(false);
   expect(await first?.extend(1_000)).toBe(false);
   expect(await second?.release({ delayMs: 1_000 })).toBe(true);
   expect(await queue.receive({ waitMs: 0 })).toEqual([]);
   await cluster.advance(1_000);
   const [third] = await queue.receive({ waitMs: 0 });
-  expect(third?.receiveCount).toBe(3);
+  expect(third?.attempt).toBe(3);
 });
 
 test("a receive waits up to waitMs for the first message", async () => {
@@ -160,11 +162,11 @@ test("queues and move tasks can be created, listed, changed and removed", async 
   });
   expect(await client.listQueues({ prefix: "or" })).toMatchObject({ queues: ["orders"] });
   await client.queue("orders").send({ body: "x", delayMs: 0 });
-  const { taskId } = await client.startMoveTask("orders", {
+  const { taskId } = await moveTasksOf(client).startMoveTask("orders", {
     destination: "q",
     messagesPerSecond: 5,
   });
-  expect(await client.listMoveTasks("orders")).toEqual([
+  expect(await moveTasksOf(client).listMoveTasks("orders")).toEqual([
     {
       taskId,
       status: "running",
@@ -176,8 +178,8 @@ test("queues and move tasks can be created, listed, changed and removed", async 
       startedAtMs: expect.any(Number),
     },
   ]);
-  expect(await client.cancelMoveTask("orders", taskId)).toEqual({ moved: 0 });
-  expect(await codeOf(client.cancelMoveTask("orders", taskId))).toBe("TASK_NOT_FOUND");
+  expect(await moveTasksOf(client).cancelMoveTask("orders", taskId)).toEqual({ moved: 0 });
+  expect(await codeOf(moveTasksOf(client).cancelMoveTask("orders", taskId))).toBe("TASK_NOT_FOUND");
   await client.purgeQueue("orders");
   expect(await client.describeQueue("orders")).toMatchObject({ available: 0 });
   await client.deleteQueue("orders");

@@ -10,11 +10,11 @@ import {
   listRedrives,
   purgeDeadLetters,
   redrive,
-  redriveDeadLetters,
 } from "./admin/dead-letter-admin.ts";
 import { ensureQueue } from "./admin/ensure-queue.ts";
 import { Inspector } from "./admin/inspect.ts";
 import { exportMessages, lockExport, removeMessages } from "./admin/message-exports.ts";
+import { MOVE_TASKS, type MoveTasks } from "./admin/move-tasks.ts";
 import type {
   NewQueueAttributes,
   QueueAttributeChanges,
@@ -38,7 +38,7 @@ import type {
   QueueSample,
   QueueStatsPage,
 } from "./api/inspect-types.ts";
-import type { MoveTask, RedriveOptions, StartMoveTaskOptions } from "./api/move-task-types.ts";
+import type { MoveTask, RedriveOptions } from "./api/move-task-types.ts";
 import type { RawMessage } from "./api/new-message.ts";
 import type { QueueHandle } from "./api/queue-handle-types.ts";
 import type {
@@ -136,10 +136,6 @@ const REDRIVE: RulesOf<RedriveOptions> = {
   ...CALL_RULES,
   destination: isString,
   messagesPerSecond: integerInRange(RELAXED_LIMITS.moveMessagesPerSecond),
-};
-const START_MOVE_TASK: RulesOf<StartMoveTaskOptions> = {
-  ...REDRIVE,
-  deadLetters: oneOf(true, false),
 };
 
 /**
@@ -389,10 +385,6 @@ class PooledClient implements ClusterClient {
     return this.#inspector.queueHistory(options);
   }
 
-  listQueueFigures(options: ListQueueStatsOptions = {}): Promise<QueueStatsPage> {
-    return this.listQueueStats(options);
-  }
-
   async redrive(name: string, given: RedriveOptions = {}): Promise<{ readonly taskId: string }> {
     return redrive(this.#admin, checkQueueName(name), checkOptions("redrive", given, REDRIVE));
   }
@@ -416,28 +408,8 @@ class PooledClient implements ClusterClient {
     return purgeDeadLetters(this.#admin, this.#ids, checkQueueName(name), options);
   }
 
-  async startMoveTask(
-    name: string,
-    given: StartMoveTaskOptions = {},
-  ): Promise<{ readonly taskId: string; readonly queue?: string }> {
-    const options = checkOptions("startMoveTask", given, START_MOVE_TASK);
-    if (options.deadLetters === true)
-      return redriveDeadLetters(this.#admin, checkQueueName(name), options);
-    return this.#admin.startMoveTask(checkQueueName(name), options);
-  }
-
-  async listMoveTasks(name: string, given: CallOptions = {}): Promise<readonly MoveTask[]> {
-    const options = checkOptions("listMoveTasks", given, CALL_RULES);
-    return this.#admin.listMoveTasks(checkQueueName(name), options);
-  }
-
-  async cancelMoveTask(
-    name: string,
-    taskId: string,
-    given: CallOptions = {},
-  ): Promise<{ readonly moved: number }> {
-    const options = checkOptions("cancelMoveTask", given, CALL_RULES);
-    return this.#admin.cancelMoveTask(checkQueueName(name), taskId, options);
+  get [MOVE_TASKS](): MoveTasks {
+    return this.#admin;
   }
 
   async clusterStatus(given: CallOptions = {}): Promise<ClusterStatus> {

@@ -75,7 +75,6 @@ export type {
   MoveTask,
   MoveTaskStatus,
   RedriveOptions,
-  StartMoveTaskOptions,
 } from "./api/move-task-types.ts";
 export type {
   AttributeValue,
@@ -102,7 +101,6 @@ export type {
   RedriveOutcome,
   RescheduleOutcome,
   ResultOptions,
-  RetryOutcome,
   UnchangedReason,
 } from "./api/queue-handle-types.ts";
 export type {

@@ -65,10 +65,3 @@ test("options may be numeric strings or null", async () => {
   const worker = jobs.work(() => {}, js(options));
   await kq.until(() => worker.stats().completed === 1);
 });
-
-test("a program can assign its own data, lastError and attempt to a received message", async () => {
-  await queue.send("not JSON");
-  const [message] = await queue.receive();
-  const own = { data: 7, lastError: "mine", attempt: 9 };
-  expect(Object.assign(message ?? {}, own)).toMatchObject(own);
-});

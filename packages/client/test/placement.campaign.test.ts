@@ -1,5 +1,7 @@
 /** Regression tests for answers that must not depend on the Raft groups of two queues. */
+
 import { describe, expect, test } from "vitest";
+import { moveTasksOf } from "../src/admin/move-tasks.ts";
 import { startJobCluster } from "./job-cluster.ts";
 
 const deadLetter = { queue: "other", maximumReceives: 1 };
@@ -26,13 +28,13 @@ describe.each([1, 3])("on %i nodes", (nodes) => {
       for (const message of await source.receive()) await message.release();
       await source.receive();
     }
-    const { taskId } = await client.startMoveTask("other");
+    const { taskId } = await moveTasksOf(client).startMoveTask("other");
     await kq.advance("2s");
     const { messages } = await client.peekMessages("other", { state: "next" });
     expect(messages.map(({ text }) => text)).toEqual(["3", "4"]);
     for (const message of await queue.receive()) await message.ack();
     await kq.advance("1s");
-    const tasks = await client.listMoveTasks("other");
+    const tasks = await moveTasksOf(client).listMoveTasks("other");
     expect(tasks).toMatchObject([{ taskId, status: "completed", moved: 5 }]);
   });
 
@@ -67,14 +69,14 @@ test("the age of a queue includes an old dead letter that arrived after a newer 
 test("a move task stays listed with its counts after its partitions have been removed", async () => {
   const { kq, client, queue } = await startJobCluster({ partitions: 3 });
   for (let count = 0; count < 6; count++) await queue.send("message");
-  await client.startMoveTask("q", { destination: "other" });
+  await moveTasksOf(client).startMoveTask("q", { destination: "other" });
   await kq.advance("1s");
-  const before = await client.listMoveTasks("q");
+  const before = await moveTasksOf(client).listMoveTasks("q");
   expect(before).toMatchObject([{ status: "completed", moved: 6, toMove: 6 }]);
   await client.setQueueAttributes("q", { partitions: 1 });
   await kq.advance("320s");
   expect((await client.describeQueue("q")).partitions).toHaveLength(1);
-  expect(await client.listMoveTasks("q")).toEqual(before);
+  expect(await moveTasksOf(client).listMoveTasks("q")).toEqual(before);
 });
 
 test("the statistics of a partitioned queue name the limit that holds messages back", async () => {

@@ -42,7 +42,7 @@ test.each([
       expect(worker.stats()).toMatchObject({ completed: 0 });
 
       const messages = await client.queue("jobs").receive({ waitMs: 12_000 });
-      expect(messages).toMatchObject([{ text: "good job", receiveCount: 1 }]);
+      expect(messages).toMatchObject([{ text: "good job", attempt: 1 }]);
     });
   },
 );

@@ -1,4 +1,5 @@
 /** Tests that a redrive into a full queue leaves memory and disk space for a bystander, and that it still completes. */
+import { moveTasksOf } from "@kqueuey/client/internal";
 import { expect, test } from "vitest";
 import { PLAIN_CLUSTER } from "../src/cluster/cluster-plan.ts";
 import { simulate } from "../src/cluster/stack-cluster.ts";
@@ -34,13 +35,13 @@ test.each([
     };
     for (const name of ["source", "target"]) await expect(fill(name)).rejects.toThrow("share");
     const { available } = await client.describeQueue("source");
-    await client.startMoveTask("source", { destination: "target" });
+    await moveTasksOf(client).startMoveTask("source", { destination: "target" });
     for (let round = 0; round < 8; round++) {
       await stack.sleep(400);
       await client.queue("bystander").sendBatch(PAYMENTS, CALL);
       await client.purgeQueue("bystander");
     }
-    const task = async () => (await client.listMoveTasks("source"))[0];
+    const task = async () => (await moveTasksOf(client).listMoveTasks("source"))[0];
     expect(await task()).toMatchObject({ status: "running" });
     await stack.until(async () => {
       await client.purgeQueue("target");

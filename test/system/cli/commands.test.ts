@@ -94,7 +94,7 @@ test("messages sent from an argument, standard input and a file can be received,
   expect((await run(["extend", "jobs", first, "--help"])).stdout).toContain("Examples");
   expect((await run(["release", "jobs", second])).code).toBe(0);
   const redelivered = await run(["receive", "jobs", "--json"]);
-  expect(parse(redelivered.stdout)).toMatchObject({ body: "two", receiveCount: 2 });
+  expect(parse(redelivered.stdout)).toMatchObject({ body: "two", attempt: 2 });
   const acked = await run(["ack", "jobs", first, ...rest]);
   expect(acked).toMatchObject({ code: 0 });
   // The receipt handle of the first delivery is stale now, and the exit code reports that.

@@ -36,7 +36,7 @@ async function start(name: string, attributes: NewQueueAttributes) {
   /** Expects that another worker gets exactly these jobs, each as its body and its attempt. */
   const expectJobs = async (jobs: readonly string[]): Promise<void> => {
     const seen: string[] = [];
-    queue.work(({ text, receiveCount }) => void seen.push(`${text} ${receiveCount}`));
+    queue.work(({ text, attempt }) => void seen.push(`${text} ${attempt}`));
     await expect.poll(() => seen.toSorted()).toEqual(jobs);
   };
   return { client, queue, run, expectJobs };

@@ -28,7 +28,7 @@ test.each([
   let stolen: Promise<unknown[]> | undefined;
   const worker = queue.work(
     async (message, context) => {
-      counts.push(message.receiveCount);
+      counts.push(message.attempt);
       if (stolen !== undefined) return;
       // This receive waits on the node while the thread is blocked, and would get any message whose lease expired.
       stolen = other.queue("jobs").receive({ maxMessages: 2, waitMs: computeMs + 1_500 });

@@ -14,7 +14,7 @@ const WORKER = `
 import { createClient } from "@kqueuey/client";
 const client = createClient({ endpoints: [process.argv[1]] });
 client.queue("jobs").work((message) => {
-  if (message.text !== "poison") return console.log(message.text, message.receiveCount);
+  if (message.text !== "poison") return console.log(message.text, message.attempt);
   setTimeout(() => { throw new Error("uncaught on purpose"); });
   return new Promise(() => {});
 }, { concurrency: 1, prefetch: 9 });
@@ -47,7 +47,7 @@ test("a poison message that crashes its worker is dead-lettered without affectin
   await until(
     async () => {
       for (const message of await client.queue("jobs").receive({ maxMessages: 10, waitMs: 100 })) {
-        done.push(`${message.text} ${message.receiveCount}`);
+        done.push(`${message.text} ${message.attempt}`);
       }
       return (await client.describeQueue("dead")).available === 1;
     },
@@ -86,7 +86,7 @@ test("a killed worker's message is redelivered within seconds, even with a long 
   holder.kill("SIGKILL");
   // The lease has grown to three times the age of the job, which depends on how soon the renewal thread connected.
   const again: [string, number][] = [];
-  client.queue("held").work(({ text, receiveCount }) => void again.push([text, receiveCount]));
+  client.queue("held").work(({ text, attempt }) => void again.push([text, attempt]));
   await expect.poll(() => again).toEqual([["job", 2]]);
 });
 

@@ -60,8 +60,8 @@ async function checkRestored(client: ClusterClient): Promise<void> {
   expect(late?.outcome).not.toBe("effective");
   const received = await orders.receive({ maxMessages: 10 });
   expect(received.map(({ text }) => text).sort()).toEqual(["held", "ready"]);
-  for (const { text, receiveCount, fencingToken, attributes: own } of received) {
-    expect(receiveCount).toBe(1);
+  for (const { text, attempt, fencingToken, attributes: own } of received) {
+    expect(attempt).toBe(1);
     expect(fencingToken).toBeGreaterThan(inFlightAtBackup.order.fencingToken);
     expect(own["type"]).toBe(text === "ready" ? "order" : undefined);
   }

@@ -149,8 +149,8 @@ async function runJobs(application: Application): Promise<Backlog> {
   const send = async (body: string) => (await jobs.send({ ...JOB, body })).messageId;
   const deliveries: Record<string, string[]> = {};
   const worker = application.consumer.queue(QUEUE).work(
-    async ({ text, receiveCount, isLastAttempt }, context) => {
-      const seen = [...(deliveries[text] ?? []), isLastAttempt ? "last" : `${receiveCount}`];
+    async ({ text, attempt, isLastAttempt }, context) => {
+      const seen = [...(deliveries[text] ?? []), isLastAttempt ? "last" : `${attempt}`];
       deliveries[text] = seen;
       if (text === "broken") throw new Error("the printer is offline");
       if (text === "early" && seen.length < 4) throw new Postpone({ delayMs: 10 });
@@ -255,7 +255,7 @@ async function finishBacklog(
   backlog: Backlog,
 ): Promise<void> {
   const jobs = producer.queue(QUEUE);
-  const worker = consumer.queue(QUEUE).work(({ text, receiveCount }) => `${text} ${receiveCount}`);
+  const worker = consumer.queue(QUEUE).work(({ text, attempt }) => `${text} ${attempt}`);
   expect(await jobs.cancel({ key: REMINDER.key })).toBe("cancelled");
   await consumer.queue(QUEUE).reschedule(backlog.postponed, { delayMs: 0 });
   await operator.redrive(QUEUE);

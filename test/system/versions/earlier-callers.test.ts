@@ -87,9 +87,9 @@ async function createQueues(cluster: Cluster, name: string): Promise<string> {
 async function useQueue(client: ClusterClient, name: string): Promise<void> {
   const queue = client.queue(name);
   const { messageId } = await queue.send("fails");
-  for (const receiveCount of [1, 2]) {
+  for (const attempt of [1, 2]) {
     const [message] = await queue.receive({ waitMs: 10_000 });
-    expect([message?.id, message?.receiveCount]).toEqual([messageId, receiveCount]);
+    expect([message?.id, message?.attempt]).toEqual([messageId, attempt]);
     expect(message?.remainingMs()).toBeGreaterThan(0);
     expect(await message?.extend(60_000)).toBe(true);
     expect(await message?.release()).toBe(true);

@@ -129,7 +129,7 @@ async function expectCurrentStateKept(
       [`${name}-once`]: "stopped",
     })) {
       expect(await client.queue(queue).receive({ maxMessages: 10, waitMs: 20_000 })).toMatchObject([
-        { text, receiveCount: 1 },
+        { text, attempt: 1 },
       ]);
     }
   }

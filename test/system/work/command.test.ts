@@ -150,7 +150,7 @@ test("SIGTERM lets the running job finish, starts no other, and leaves no proces
   expect((await worker.ended()).code).toBe(0);
   await exited(child);
   expect(worker.output).toContain('"completed":1');
-  expect(await queue.receive({ maxMessages: 2 })).toMatchObject([{ text: "b", receiveCount: 1 }]);
+  expect(await queue.receive({ maxMessages: 2 })).toMatchObject([{ text: "b", attempt: 1 }]);
   expect(readdirSync(folder)).toEqual(["finish"]);
 });
 
@@ -264,7 +264,7 @@ test("a later Ctrl-C ends the running job, and returns it without using an attem
   };
   await until(hasStopped, { what: "the worker to exit" });
   await exited(child);
-  expect(await queue.receive({ waitMs: 20_000 })).toMatchObject([{ text: "a", receiveCount: 1 }]);
+  expect(await queue.receive({ waitMs: 20_000 })).toMatchObject([{ text: "a", attempt: 1 }]);
 });
 
 test("a SIGTERM to every process of the service uses no attempt, whatever the command's exit code", async () => {
@@ -277,7 +277,7 @@ test("a SIGTERM to every process of the service uses no attempt, whatever the co
   await printed(worker, "stopping");
   process.kill(Number(child), "SIGTERM");
   expect((await worker.ended()).code).toBe(0);
-  expect(await queue.receive({ waitMs: 20_000 })).toMatchObject([{ text: "a", receiveCount: 1 }]);
+  expect(await queue.receive({ waitMs: 20_000 })).toMatchObject([{ text: "a", attempt: 1 }]);
 });
 
 test("a batch command fails single jobs, and a job that crashes it costs the others no attempt", async () => {

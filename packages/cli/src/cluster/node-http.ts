@@ -4,7 +4,7 @@
  * access key only after it has reported the cluster's identity.
  */
 import type { ClusterStatus } from "@kqueuey/client";
-import { clusterFetch } from "@kqueuey/client/cluster-fetch";
+import { type ClusterFetch, clusterFetch } from "@kqueuey/client/internal";
 import { CLUSTER_HEADER, isDowngrade, isRecord, NO_IDENTITY, NODE_HEADER } from "@kqueuey/contract";
 import { caOf } from "../contexts/ca-file.ts";
 import { namesMember } from "../contexts/learn-members.ts";
@@ -35,7 +35,7 @@ export class NodeHttp {
   readonly isProxied: boolean;
   readonly #endpoints: readonly string[];
   readonly #authHeaders: Readonly<Record<string, string>>;
-  readonly #send: ReturnType<typeof clusterFetch>;
+  readonly #send: ClusterFetch;
   readonly #identity: string | undefined;
 
   constructor(context: CliContext, options: TargetOptions, status: ClusterStatus) {

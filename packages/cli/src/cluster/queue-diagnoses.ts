@@ -2,6 +2,7 @@
 import type { ClusterClient, PeekedMessage, WorkerList } from "@kqueuey/client";
 import {
   BACKLOGS_EXAMINED_MAX,
+  type DiagnosedMessage,
   diagnoseQueue,
   isGroupBlocked,
   mayNeedDiagnosis,
@@ -61,13 +62,21 @@ export async function diagnoseRow(
   // A caller that may not list the workers may not peek either, and every refusal is audited.
   const peeks = peeksForDiagnosis(row).filter(({ state }) => list !== undefined || state === "all");
   const messages = await Promise.all(
-    peeks.map((peek) => client.peekMessages(row.name, { signal, timeoutMs: TIMEOUT_MS, ...peek })),
+    peeks.map(({ state, ...peek }) =>
+      client.peekMessages(row.name, {
+        signal,
+        timeoutMs: TIMEOUT_MS,
+        state: state === "ready" ? "available" : state,
+        ...peek,
+      }),
+    ),
   ).then((pages) => pages.flatMap((page) => page.messages), ignoreUnlessCancelled);
-  const diagnosis = diagnoseQueue(row, list, messages);
+  const evidence = messages?.map(evidenceOf);
+  const diagnosis = diagnoseQueue(row, list, evidence);
   const isStore = diagnosis?.kind === "no_worker" && listCommandOf(messages?.[0]) !== undefined;
   return {
     diagnosis: isStore ? undefined : diagnosis,
-    isBlocked: isGroupBlocked(row, list, messages),
+    isBlocked: isGroupBlocked(row, list, evidence),
   };
 }
 
@@ -89,4 +98,9 @@ function listCommandOf(first: PeekedMessage | undefined): string | undefined {
   if (first?.deadLetterSource !== undefined) return `kqueuey dlq list ${first.deadLetterSource}`;
   // A stored dead letter from release 0.1.0 is a copy that a worker sent, and has this attribute.
   return first?.attributes["DeadLetterSource"] === undefined ? undefined : "kqueuey dlq list";
+}
+
+/** The diagnosis uses the field names of the native API, which the console reads too. */
+function evidenceOf(message: PeekedMessage): DiagnosedMessage {
+  return { ...message, receiveCount: message.attempts, lastFailure: message.lastError };
 }

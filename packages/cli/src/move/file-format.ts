@@ -62,8 +62,7 @@ export function movedMessageOf(
     label: place.label,
     key: place.key,
     // `receive --json` prints the producer's key next to the id.
-    originalKey:
-      line.originalKey ?? (line.messageId === undefined ? undefined : parsed.deduplicationId),
+    originalKey: line.originalKey ?? (line.messageId === undefined ? undefined : parsed.key),
     failure: line.failure,
     order: parsed.slot === undefined ? undefined : (line.order ?? place.order),
     handle: "",

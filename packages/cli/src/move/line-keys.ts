@@ -24,13 +24,25 @@ export function fingerprintOf({
 }: MessageLine): number {
   const { body, ...options } = message;
   const text = body instanceof Uint8Array ? [hash("sha256", body)] : body;
-  const fields = JSON.stringify([text, options, messageId, originalKey, dueAtMs, expiresAtMs]);
+  // Fingerprints are stored in position files and deduplication keys, so the hashed name of `key` must never change.
+  const hashed = Object.entries(options).map(([name, value]) => [
+    name === "key" ? "deduplicationId" : name,
+    value,
+  ]);
+  const fields = JSON.stringify([
+    text,
+    Object.fromEntries(hashed),
+    messageId,
+    originalKey,
+    dueAtMs,
+    expiresAtMs,
+  ]);
   return Number.parseInt(hash("sha256", fields).slice(0, 12), 16);
 }
 
 /** Returns the key in a line. The original key of a received message could make its queue drop it as a duplicate. */
 export function writtenKeyOf(line: MessageLine): string | undefined {
-  return line.messageId ?? line.message.deduplicationId;
+  return line.messageId ?? line.message.key;
 }
 
 /** Gives the lines of one file their deduplication keys. */

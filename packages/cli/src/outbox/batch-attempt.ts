@@ -17,12 +17,7 @@ import {
   RELAXED_LIMITS,
 } from "@kqueuey/contract";
 import type { Batch, Settlement } from "./batch-store.ts";
-import {
-  describeInvalidReplace,
-  messageOf,
-  type OutboxRow,
-  ROW_BYTES_MAX,
-} from "./outbox-row.ts";
+import { describeInvalidReplace, messageOf, type OutboxRow, ROW_BYTES_MAX } from "./outbox-row.ts";
 
 /** The errors that the content of a batch causes, so that repeating it unchanged cannot succeed. */
 const CONTENT_ERRORS: readonly ErrorCode[] = [

@@ -35,7 +35,7 @@ export function renderFinished(
         message.id,
         outcome,
         ...times,
-        formatCount(message.receiveCount),
+        formatCount(message.attempts),
         worker,
         preview(message),
       ];
@@ -63,7 +63,7 @@ export function renderFinishedLine(message: PeekedMessage, preview: Preview): st
     formatTime(finishedAtMs),
     message.id,
     outcome.padEnd("cancelled".length),
-    message.receiveCount === 0 ? "" : `attempt ${message.receiveCount}`,
+    message.attempts === 0 ? "" : `attempt ${message.attempts}`,
     runMs === undefined ? "" : `ran ${formatElapsed(runMs)}`,
     worker,
     preview(message),

@@ -5,7 +5,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import type { ClusterAdmin } from "@kqueuey/client";
-import { clusterFetch } from "@kqueuey/client/cluster-fetch";
+import { clusterFetch } from "@kqueuey/client/internal";
 import { loadConfig, readAccessKeys, type ServerConfig } from "@kqueuey/server";
 import { readText } from "../args/input/text-file.ts";
 import { adminFor } from "../cluster/admin-command.ts";

@@ -3,6 +3,7 @@
  * in-memory cluster cannot produce: arbitrary errors, lost bodies, and nodes with real HTTP addresses.
  */
 import type { ClusterClient, ClusterStatus, KQueueyError } from "@kqueuey/client";
+import { moveTasksOf } from "@kqueuey/client/internal";
 
 /** Observes all the clients that it wraps. */
 export class ClientSpy {
@@ -52,6 +53,9 @@ export class ClientSpy {
       get: (target, method) => {
         if (method === "queue") return (name: string) => this.#wrapHandle(target.queue(name), name);
         if (method === "topic") return (name: string) => this.#wrapHandle(target.topic(name), name);
+        // This is the property from which `moveTasksOf` reads the native calls.
+        if (typeof method === "symbol" && Reflect.get(target, method) === moveTasksOf(target))
+          return this.#wrapHandle(moveTasksOf(target));
         if (method !== "close") {
           return this.#observe(method in this.stubs ? this.stubs : target, method, []);
         }
@@ -63,8 +67,8 @@ export class ClientSpy {
     });
   }
 
-  #wrapHandle<T extends object>(handle: T, name: string): T {
-    return new Proxy(handle, { get: (target, method) => this.#observe(target, method, [name]) });
+  #wrapHandle<T extends object>(handle: T, ...prefix: string[]): T {
+    return new Proxy(handle, { get: (target, method) => this.#observe(target, method, prefix) });
   }
 
   #observe(target: object, method: string | symbol, prefix: readonly string[]): unknown {
@@ -82,6 +86,7 @@ export class ClientSpy {
 
 /** Removes the abort signal from an options argument, and drops the argument if nothing else is left. */
 function withoutSignal(argument: unknown): readonly unknown[] {
+  if (argument === undefined) return [];
   if (typeof argument !== "object" || argument === null || !("signal" in argument)) {
     return [argument];
   }

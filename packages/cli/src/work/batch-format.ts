@@ -46,7 +46,7 @@ function jobToJson(message: Message): object {
     body,
     bodyBase64: body === undefined ? Buffer.from(message.body).toString("base64") : undefined,
     attributes: attributesToJson(message.attributes),
-    attempt: message.receiveCount,
+    attempt: message.attempt,
     fencingToken: message.fencingToken,
     lastAttempt: message.isLastAttempt === true ? true : undefined,
     groupId: message.groupId,

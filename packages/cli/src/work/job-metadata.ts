@@ -30,7 +30,7 @@ interface Field {
 const FIELDS: readonly Field[] = [
   field("Queue", (message) => message.queue),
   field("Message-Id", (message) => message.id),
-  field("Attempt", (message) => message.receiveCount),
+  field("Attempt", (message) => message.attempt),
   field("Fencing-Token", (message) => message.fencingToken),
   field("Last-Attempt", (message) => (message.isLastAttempt === true ? true : undefined)),
   field("Group", (message) => message.groupId),

@@ -12,7 +12,7 @@ import {
   withScopeAdvice,
 } from "@kqueuey/contract";
 import type { QueueAttributeChanges } from "../api/attribute-types.ts";
-import type { MoveTask, MoveTaskStatus, StartMoveTaskOptions } from "../api/move-task-types.ts";
+import type { MoveTask, MoveTaskStatus, RedriveOptions } from "../api/move-task-types.ts";
 import type {
   CreateQueueOptions,
   ListQueuesOptions,
@@ -159,7 +159,7 @@ export class Admin {
 
   async startMoveTask(
     queue: string,
-    options: StartMoveTaskOptions,
+    options: RedriveOptions = {},
     source?: string,
   ): Promise<{ taskId: string }> {
     const { destination, messagesPerSecond } = options;
@@ -173,7 +173,7 @@ export class Admin {
 
   async listMoveTasks(
     queue: string,
-    options: CallOptions,
+    options: CallOptions = {},
     source?: string,
   ): Promise<readonly MoveTask[]> {
     const { tasks } = await this.exchange("listMoveTasks", { queue, source }, options);
@@ -183,7 +183,7 @@ export class Admin {
   async cancelMoveTask(
     queue: string,
     taskId: string,
-    options: CallOptions,
+    options: CallOptions = {},
     source?: string,
   ): Promise<{ moved: number }> {
     if (typeof taskId !== "string")

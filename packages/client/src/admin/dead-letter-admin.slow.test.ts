@@ -1,8 +1,8 @@
 /** Tests redriving and purging a queue's dead letters by its own name. */
-import { KQueueyError } from "@kqueuey/contract";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { type JobCluster, startJobCluster, textsIn } from "../../test/job-cluster.ts";
 import { Admin } from "./admin.ts";
+import { moveTasksOf } from "./move-tasks.ts";
 
 const SHARED = { attempts: 1, deadLetter: { queue: "other" } };
 const NAMED = { deadLetter: { queue: "other", maximumReceives: 1 } };
@@ -89,7 +89,7 @@ test("the dead-letter queue of a subscription is redriven by its own name", asyn
 
 test("a redrive starts no task on a queue of live jobs that were once moved", async () => {
   const { kq, client, queue } = await startJobCluster();
-  await client.startMoveTask("q", { destination: "other" });
+  await moveTasksOf(client).startMoveTask("q", { destination: "other" });
   await kq.advance("5s");
   await queue.send("live");
   const { taskId } = await client.redrive("q");
@@ -147,26 +147,4 @@ test("ensureQueue is idempotent for attempts with a named dead-letter queue", as
     const { deadLetter: policy } = (await client.describeQueue("q")).attributes;
     expect(policy).toEqual({ queue: "other", maximumReceives: attempts });
   }
-});
-
-test("a queue without a dead-letter queue has nothing to redrive", async () => {
-  const { client } = await startJobCluster({ attempts: 0 });
-  await expect(client.startMoveTask("q", { deadLetters: true })).rejects.toThrow(
-    "neither attempts nor",
-  );
-});
-
-test("a cluster that cannot select by source redrives only a dead-letter queue that is not shared", async () => {
-  const { client } = await startJobCluster();
-  const spy = vi.spyOn(Admin.prototype, "startMoveTask");
-  onTestFinished(() => spy.mockRestore());
-  const redrive = async (queue: string): Promise<unknown> => {
-    await client.createQueue(queue, {
-      attributes: { deadLetter: { queue: "q", maximumReceives: 1 } },
-    });
-    spy.mockRejectedValueOnce(new KQueueyError("UNSUPPORTED", "run kqueuey cluster upgrade"));
-    return client.startMoveTask(queue, { deadLetters: true });
-  };
-  expect(await redrive("first")).toMatchObject({ queue: "q" });
-  await expect(redrive("second")).rejects.toMatchObject({ code: "UNSUPPORTED" });
 });

@@ -23,8 +23,7 @@ export async function redrive(
   // move live messages.
   if (options.destination === undefined && (await isRedrivenItself(admin, name, options)))
     return admin.startMoveTask(name, options);
-  const { taskId } = await redriveDeadLetters(admin, name, options);
-  return { taskId };
+  return admin.startMoveTask(await deadLetterQueueOf(admin, name, options), options, name);
 }
 
 /** Implements `ClusterClient.listRedrives`. A queue with a managed queue may also have been redriven itself. */
@@ -81,17 +80,6 @@ async function isRedrivenItself(
     if (KQueueyError.is(error) && error.code === "ACCESS_DENIED") return true;
     throw error;
   }
-}
-
-/** Starts to move the dead letters of `source`. Returns the id of the task, and the queue to which it belongs. */
-export async function redriveDeadLetters(
-  admin: Admin,
-  source: string,
-  options: RedriveOptions,
-): Promise<{ readonly taskId: string; readonly queue: string }> {
-  const queue = await deadLetterQueueOf(admin, source, options);
-  const { taskId } = await admin.startMoveTask(queue, options, source);
-  return { taskId, queue };
 }
 
 /** Implements `ClusterClient.purgeDeadLetters`. */

@@ -33,8 +33,8 @@ test.for(QUEUE_KINDS)(
     const { messageId } = await queue.send({ body, key: "k", groupId: "g" });
     await client.setQueueAttributes(queue.name, HISTORY);
     await kq.advance(2_000);
-    async function deliverMail({ receiveCount }: { receiveCount: number }): Promise<void> {
-      if (receiveCount === 1) throw new Error("refused with password=hunter2");
+    async function deliverMail({ attempt }: { attempt: number }): Promise<void> {
+      if (attempt === 1) throw new Error("refused with password=hunter2");
       await sleep(kq, 3_000);
     }
     const worker = queue.work(deliverMail, { onError: () => undefined });

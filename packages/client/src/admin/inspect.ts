@@ -35,16 +35,14 @@ import type { Admin } from "./admin.ts";
 import { jobDetailsOf } from "./job-details.ts";
 import { jobHolderOf, listedWorkerOf, queueWorkOf } from "./worker-lists.ts";
 
-/** The native API's names for the states that it names differently. Callers may also pass these names. */
+/** The native API's names for the states that it names differently. */
 const API_STATES: ReadonlyMap<string, string> = new Map([
   ["available", "ready"],
   ["dead", "dead_letters"],
 ]);
-const isState = oneOf("next", "available", "delayed", "in_flight", "all", "dead", "finished");
 const PEEK: RulesOf<PeekOptions> = {
   ...CALL_RULES,
-  state: (state) =>
-    [...API_STATES.values()].some((name) => name === state) ? undefined : isState(state),
+  state: oneOf("next", "available", "delayed", "in_flight", "all", "dead", "finished"),
   search: isString,
   after: integerInRange({ min: 0, max: Number.MAX_SAFE_INTEGER }),
   limit: integerInRange(RELAXED_LIMITS.peekMessages),
@@ -160,7 +158,6 @@ export class Inspector {
       text,
       reason,
       attempts: receiveCount,
-      receiveCount,
       sequence: sequence === undefined ? undefined : Number(sequence),
       remainingMs: remainingMs === undefined ? undefined : Number(remainingMs),
       blockedBy: response.blockedBy,
@@ -293,14 +290,12 @@ function peekedOf(message: PeekedMessageMessage): PeekedMessage {
     sentAtMs: Number(message.sentAtMs),
     firstReceivedAtMs: firstReceivedAtMs === undefined ? undefined : Number(firstReceivedAtMs),
     attempts: receiveCount,
-    receiveCount,
     remainingMs: remainingMs === undefined ? undefined : Number(remainingMs),
     groupId,
     deduplicationId,
     deadLetterSource,
     isLost,
     lastError: lastFailure,
-    lastFailure,
     ...(message.publishId !== undefined && { publishId: message.publishId }),
     ...(message.job === undefined ? {} : { job: jobDetailsOf(message.job) }),
     ...(message.heldBy && { heldBy: jobHolderOf(message.heldBy) }),

@@ -18,7 +18,7 @@ import type {
   QueueSample,
   QueueStatsPage,
 } from "./inspect-types.ts";
-import type { MoveTask, RedriveOptions, StartMoveTaskOptions } from "./move-task-types.ts";
+import type { MoveTask, RedriveOptions } from "./move-task-types.ts";
 import type { RawMessage } from "./new-message.ts";
 import type { QueueHandle } from "./queue-handle-types.ts";
 import type {
@@ -218,8 +218,6 @@ export interface ClusterClient extends AsyncDisposable {
    * memory, so it is shorter after a restart.
    */
   queueHistory(options?: QueueHistoryOptions): Promise<readonly QueueSample[]>;
-  /** @deprecated Use {@link ClusterClient.listQueueStats}. @hidden */
-  listQueueFigures(options?: ListQueueStatsOptions): Promise<QueueStatsPage>;
   /**
    * Starts a background task that returns the queue's current dead letters to it, with their attempts reset. `name` may
    * also be a dead-letter queue without attempts of its own. Rejects with `TASK_RUNNING` during another redrive
@@ -239,19 +237,6 @@ export interface ClusterClient extends AsyncDisposable {
    * are in flight, and `timeoutMs` applies to each request. `deleted` is approximate while dead letters come or go.
    */
   purgeDeadLetters(name: string, options?: CallOptions): Promise<{ readonly deleted: number }>;
-  /** @deprecated Use {@link ClusterClient.redrive}. @hidden */
-  startMoveTask(
-    name: string,
-    options?: StartMoveTaskOptions,
-  ): Promise<{ readonly taskId: string; readonly queue?: string }>;
-  /** @deprecated Use {@link ClusterClient.listRedrives}. @hidden */
-  listMoveTasks(name: string, options?: CallOptions): Promise<readonly MoveTask[]>;
-  /** @deprecated Use {@link ClusterClient.cancelRedrive}. @hidden */
-  cancelMoveTask(
-    name: string,
-    taskId: string,
-    options?: CallOptions,
-  ): Promise<{ readonly moved: number }>;
   /** Returns the cluster's members, leader and paused queues. */
   clusterStatus(options?: CallOptions): Promise<ClusterStatus>;
   /** Returns a handle whose `publish({ data })` rejects data that does not match a Standard Schema. */

@@ -11,11 +11,7 @@ export type PeekState =
   | "in_flight"
   | "all"
   | "dead"
-  | "finished"
-  | DeprecatedPeekState;
-
-/** @deprecated Use `"available"` and `"dead"`. @hidden */
-type DeprecatedPeekState = "ready" | "dead_letters";
+  | "finished";
 
 /** Options of {@link ClusterClient.peekMessages}. */
 export interface PeekOptions extends CallOptions {
@@ -93,9 +89,7 @@ export interface PeekedMessage {
   /** When the message was first received, or `undefined` if it never was. */
   readonly firstReceivedAtMs: number | undefined;
   /** The number of attempts so far. */
-  readonly attempts?: number;
-  /** @deprecated Use `attempts`. @hidden */
-  readonly receiveCount: number;
+  readonly attempts: number;
   /** The milliseconds until the message's delay or lease ends. */
   readonly remainingMs: number | undefined;
   readonly groupId: string | undefined;
@@ -107,9 +101,7 @@ export interface PeekedMessage {
   /** Whether the body has been lost on every replica. */
   readonly isLost: boolean;
   /** Why the last attempt to process the message failed, or `undefined` if the consumer gave no reason. */
-  readonly lastError?: string | undefined;
-  /** @deprecated Use {@link PeekedMessage.lastError}. @hidden */
-  readonly lastFailure: string | undefined;
+  readonly lastError: string | undefined;
   /** The job control state. It is absent if the message has no job options and no recorded attempts. */
   readonly job?: JobDetails;
   /** The worker that holds a message in flight. */
@@ -141,9 +133,7 @@ export interface Explanation {
   readonly reason: string;
   readonly sequence: number | undefined;
   /** The number of attempts so far. */
-  readonly attempts?: number;
-  /** @deprecated Use `attempts`. @hidden */
-  readonly receiveCount: number;
+  readonly attempts: number;
   /** How often workers have postponed the message in this queue. The count stops at 100, and is absent if it is 0. */
   readonly postponements?: number;
   /** The milliseconds until the delay or lease that holds the message back ends. */

@@ -1,15 +1,6 @@
 /** Public types for move tasks, which move messages from one queue to others. */
 import type { CallOptions } from "./types.ts";
 
-/** @deprecated Use {@link RedriveOptions}. @hidden */
-export interface StartMoveTaskOptions extends RedriveOptions {
-  /**
-   * Moves the named queue's dead letters instead of its messages. Those of other queues that share its dead-letter
-   * queue stay there. The task belongs to the dead-letter queue, which the result names as `queue`.
-   */
-  readonly deadLetters?: boolean;
-}
-
 /** Options of {@link ClusterClient.redrive}. */
 export interface RedriveOptions extends CallOptions {
   /**

@@ -34,8 +34,6 @@ export interface MessageOptions extends JobOptions {
    * deduplication id, which lasts five minutes. Cancelling the message frees its key.
    */
   readonly key?: string | undefined;
-  /** @deprecated Use `key`. @hidden */
-  readonly deduplicationId?: string | undefined;
 }
 
 /** A message whose body is a string or bytes. */

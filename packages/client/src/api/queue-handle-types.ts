@@ -88,8 +88,6 @@ export interface QueueHandle<
    * the dead-letter queue.
    */
   redrive(messageId: string, options?: CallOptions): Promise<RedriveOutcome>;
-  /** @deprecated Use {@link QueueHandle.redrive}. @hidden */
-  retry(messageId: string, options?: CallOptions): Promise<RetryOutcome>;
   /**
    * Returns the status and the result of a message that was sent with `keepResultMs`. A slot selects its newest
    * message, and a wait follows replacements. If that message has left no result, it is `unknown` with an empty id.
@@ -165,9 +163,6 @@ export type RescheduleOutcome = "rescheduled" | "dead_letter" | UnchangedReason;
 
 /** The result of {@link QueueHandle.redrive}. */
 export type RedriveOutcome = "redriven" | "not_dead_letter" | UnchangedReason;
-
-/** @deprecated Use {@link RedriveOutcome}. @hidden */
-export type RetryOutcome = "retried" | "not_dead_letter" | UnchangedReason;
 
 /** Options of {@link QueueHandle.result}. */
 export interface ResultOptions extends CallOptions {

@@ -127,10 +127,8 @@ export interface Message<Data = unknown> {
   readonly sentAtMs: number;
   /** When the message was first received, as a Unix timestamp in milliseconds. */
   readonly firstReceivedAtMs: number;
-  /** The same number as {@link MessageContext.attempt}. Only a test double may lack it. */
-  readonly attempt?: number;
-  /** @deprecated Use `attempt`. @hidden */
-  readonly receiveCount: number;
+  /** The same number as {@link MessageContext.attempt}. */
+  readonly attempt: number;
   /** Whether the queue's attempts are used up if this one fails. */
   readonly isLastAttempt?: boolean | undefined;
   /**
@@ -289,12 +287,6 @@ export interface WorkOptions {
 export interface RetryDelays extends Partial<RetryPolicy> {
   /** The multiplier between consecutive delays, from 1 to 1,000. Default: 2. */
   readonly factor?: number | undefined;
-  /** @deprecated Use `initialMs`. @hidden */
-  readonly first?: number;
-  /** @deprecated Use `maxMs`. @hidden */
-  readonly max?: number;
-  /** @deprecated Use `jitterPercent`, which is 100 times this fraction. @hidden */
-  readonly jitter?: number;
 }
 
 /**

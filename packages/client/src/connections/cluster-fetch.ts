@@ -1,8 +1,6 @@
 /**
  * Sends HTTP requests to the nodes with the CA that the user selected. Node's `fetch` has no option for a CA, so such
  * requests use `node:https`. Redirects are never followed, because they could lead to http or to another cluster.
- *
- * The command line imports this file as the workspace export `@kqueuey/client/cluster-fetch`, which is not published.
  */
 import type { IncomingMessage } from "node:http";
 import { request } from "node:https";

@@ -121,7 +121,7 @@ test("a worker notices that its leases expired while the machine was suspended",
   const started: string[] = [];
   const worker = queue.work(
     (message, { signal }) => {
-      started.push(`${message.text} ${message.receiveCount}`);
+      started.push(`${message.text} ${message.attempt}`);
       return new Promise((resolve) => signal.addEventListener("abort", () => resolve()));
     },
     {

@@ -37,7 +37,7 @@ describe.each([1, 3])("a lost response from a queue with %i partitions", (partit
     const expectUnused = async (): Promise<void> => {
       await cluster.kq.advance("15s");
       const messages = await cluster.queue.receive();
-      expect(messages.map(({ receiveCount }) => receiveCount)).toEqual([1]);
+      expect(messages.map(({ attempt }) => attempt)).toEqual([1]);
     };
     return { kq: cluster.kq, client, queue: client.queue("q"), loss, lost, expectUnused };
   }

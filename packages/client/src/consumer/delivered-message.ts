@@ -182,9 +182,9 @@ export class DeliveredMessage implements Message, Leased {
   }
 
   /** Returns the fields that loggers and `JSON.stringify` show. */
-  toJSON(): Pick<Message, "id" | "queue" | "text" | "attributes" | "receiveCount"> {
-    const { id, queue, text, attributes, receiveCount } = this;
-    return { id, queue, text, attributes, receiveCount };
+  toJSON(): Pick<Message, "id" | "queue" | "text" | "attributes" | "attempt"> {
+    const { id, queue, text, attributes, attempt } = this;
+    return { id, queue, text, attributes, attempt };
   }
 
   get id(): string {
@@ -235,11 +235,6 @@ export class DeliveredMessage implements Message, Leased {
     this.#parsed ??= this.#readJson();
     if ("dataError" in this.#parsed) throw this.#parsed.dataError;
     return this.#parsed.value;
-  }
-
-  /** Programs from before this property existed assign their own `data`. */
-  set data(value: unknown) {
-    this.#parsed = { value };
   }
 
   #readJson(): ParsedData {
@@ -293,16 +288,6 @@ export class DeliveredMessage implements Message, Leased {
     return this.#hot.receiveCount;
   }
 
-  /** Programs from before this property existed assign their own `attempt`, so the worker reads `receiveCount`. */
-  set attempt(value: number) {
-    const own = { value, writable: true, enumerable: true, configurable: true };
-    Object.defineProperty(this, "attempt", own);
-  }
-
-  get receiveCount(): number {
-    return this.#hot.receiveCount;
-  }
-
   get isLastAttempt(): boolean | undefined {
     return this.#isLastAttempt ?? false;
   }
@@ -317,11 +302,6 @@ export class DeliveredMessage implements Message, Leased {
     // A worker that dead-letters a message by sending a copy stores the reason in an attribute.
     const { DeadLetterReason: reason } = this.attributes;
     return typeof reason === "string" ? reason : undefined;
-  }
-
-  /** Programs from before this property existed assign their own `lastError`. */
-  set lastError(value: string | undefined) {
-    Object.defineProperty(this, "lastError", { value, writable: true, configurable: true });
   }
 
   get fencingToken(): number {

@@ -21,7 +21,7 @@ export interface Leased {
   readonly queue: string;
   readonly receipt: ReceiptRef;
   readonly receiptHandle: string;
-  readonly receiveCount: number;
+  readonly attempt: number;
   /** The earliest monotonic time at which the lease may expire. */
   deadlineMs: number;
   /** The batch that tracks the lease, or undefined if it is not tracked. */

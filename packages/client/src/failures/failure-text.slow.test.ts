@@ -103,7 +103,7 @@ test("the next attempt sees the previous error as lastError, unless errorText re
     const worker = jobs.work(
       (message) => {
         read.push(message.lastError);
-        throw new Error(`attempt ${message.receiveCount}`);
+        throw new Error(`attempt ${message.attempt}`);
       },
       { onError: () => undefined, ...(errorText !== undefined && { errorText }) },
     );

@@ -10,8 +10,8 @@ describe.each(QUEUE_KINDS)("a %s queue", (kind) => {
     const runs: string[] = [];
     const errors: unknown[] = [];
     const worker = queue.work(
-      ({ receiveCount, isLastAttempt, lastError }) => {
-        runs.push(`${receiveCount} ${isLastAttempt} ${lastError}`);
+      ({ attempt, isLastAttempt, lastError }) => {
+        runs.push(`${attempt} ${isLastAttempt} ${lastError}`);
         throw runs.length % 2 === 1 ? new Postpone({ delayMs: 1_000 }) : new Error("no");
       },
       { retryDelayMs: () => 0, errorText: () => "no", onError: (error) => errors.push(error) },
@@ -33,7 +33,7 @@ describe.each(QUEUE_KINDS)("a %s queue", (kind) => {
     });
     await kq.advance(1_800);
     const explanation = await client.explainMessage(queue.name, messageId);
-    expect(explanation).toMatchObject({ reason: "delayed", receiveCount: 0, postponements: 2 });
+    expect(explanation).toMatchObject({ reason: "delayed", attempts: 0, postponements: 2 });
     expect(explanation.text).toMatch(/postponed this message 2 times since it was sent \d s ago$/);
   });
 
@@ -69,7 +69,7 @@ test.each([
   );
   await kq.advance(4_000);
   expect(await deadLetters()).toBe(0);
-  expect(await queue.receive()).toMatchObject([{ receiveCount: 1, isLastAttempt: true }]);
+  expect(await queue.receive()).toMatchObject([{ attempt: 1, isLastAttempt: true }]);
 });
 
 test("a postponement needs a time, and cannot also be a failure", async () => {

@@ -1,20 +1,16 @@
-/** Tests the two spellings of a worker's `retry` option. */
+/** Tests a worker's `retry` option. */
 import { expect, test } from "vitest";
 import { startJobCluster } from "../../test/job-cluster.ts";
 import type { RetryDelays } from "../api/types.ts";
 import { retryDelaysOf } from "./retry-delays.ts";
 
-test("a worker reads the queue's retry policy with the queue's defaults, and the deprecated names with their own", async () => {
+test("a worker reads the queue's retry policy with the queue's defaults", async () => {
   const { queue } = await startJobCluster();
   await queue.send("a");
   await queue.release(await queue.receive());
   const messages = await queue.receive();
   const secondDelay = (retry: RetryDelays) => messages.map(retryDelaysOf({ retry }, () => 0.5));
   expect(secondDelay({ initialMs: 600_000 })).toEqual([1_080_000]);
-  expect(secondDelay({ first: 600_000 })).toEqual([1_200_000]);
   expect(secondDelay({ initialMs: 100, factor: 9, maxMs: 400, jitterPercent: 50 })).toEqual([300]);
-  expect(secondDelay({ first: 100, factor: 9, max: 400, jitter: 0.5 })).toEqual([300]);
-  expect(() => secondDelay({ initialMs: 1, first: 2 })).toThrow(
-    "retry.first contradicts retry.initialMs",
-  );
+  expect(secondDelay({})).toEqual([2_000]);
 });

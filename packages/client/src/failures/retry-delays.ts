@@ -40,18 +40,8 @@ const RETRY: RulesOf<RetryDelays> = {
   initialMs: checkedLater,
   maxMs: checkedLater,
   jitterPercent: checkedLater,
-  first: checkedLater,
   factor: checkedLater,
-  max: checkedLater,
-  jitter: checkedLater,
 };
-
-/** The deprecated name of each field, and the factor that converts its value. */
-const ALIASES = {
-  initialMs: ["first", 1],
-  maxMs: ["max", 1],
-  jitterPercent: ["jitter", 100],
-} as const;
 
 function exponentialBackoff(
   retry: RetryDelays,
@@ -59,43 +49,23 @@ function exponentialBackoff(
 ): (message: Message) => number {
   rejectUnknownOptions("retry", retry, RETRY);
   const { max: delayMax } = JOB_LIMITS.retryDelayMs;
-  const initialMs = readField(retry, "initialMs", 0, delayMax) ?? FIRST_MS;
+  const initialMs = checkRange("retry.initialMs", retry.initialMs ?? FIRST_MS, 0, delayMax);
   // With `initialMs`, the object is a valid policy for a queue, and must mean the same here.
   const defaults =
     retry.initialMs === undefined
-      ? { maxMs: Math.max(initialMs, LONGEST_MS), jitterPercent: 0 }
+      ? { maxMs: LONGEST_MS, jitterPercent: 0 }
       : retryWithDefaults({ initialMs });
-  const maxMs = readField(retry, "maxMs", initialMs, delayMax) ?? defaults.maxMs;
+  const maxMs = checkRange("retry.maxMs", retry.maxMs ?? defaults.maxMs, initialMs, delayMax);
   const factor = checkRange("retry.factor", retry.factor ?? FACTOR, 1, FACTOR_MAX);
-  const jitter = (readField(retry, "jitterPercent", 0, 100) ?? defaults.jitterPercent) / 100;
-  return ({ receiveCount }) => {
-    const delayMs = Math.min(maxMs, initialMs * factor ** Math.min(receiveCount - 1, EXPONENT_MAX));
+  const jitterPercent = retry.jitterPercent ?? defaults.jitterPercent;
+  const jitter = checkRange("retry.jitterPercent", jitterPercent, 0, 100) / 100;
+  return ({ attempt }) => {
+    const delayMs = Math.min(maxMs, initialMs * factor ** Math.min(attempt - 1, EXPONENT_MAX));
     return delayMs * (1 - jitter * random());
   };
 }
 
-/** Reads a field under either of its names. Throws INVALID_ARGUMENT if the two contradict each other. */
-function readField(
-  retry: RetryDelays,
-  name: keyof typeof ALIASES,
-  min: number,
-  max: number,
-): number | undefined {
-  const [alias, scale] = ALIASES[name];
-  // JavaScript callers may pass null for a default.
-  const [value, aliased] = [retry[name] ?? undefined, retry[alias] ?? undefined];
-  if (aliased === undefined)
-    return value === undefined ? undefined : checkRange(`retry.${name}`, value, min, max);
-  if (value !== undefined && value / scale !== aliased) {
-    throw new KQueueyError(
-      "INVALID_ARGUMENT",
-      `retry.${alias} contradicts retry.${name}: set only ${name}`,
-    );
-  }
-  return checkRange(`retry.${alias}`, aliased, min / scale, max / scale) * scale;
-}
-
 /** Returns the default retry delay for a message. */
-export function defaultRetryDelay({ receiveCount }: Pick<Message, "receiveCount">): number {
-  return Math.min(LONGEST_MS, FIRST_MS * FACTOR ** Math.min(receiveCount - 1, EXPONENT_MAX));
+export function defaultRetryDelay({ attempt }: Pick<Message, "attempt">): number {
+  return Math.min(LONGEST_MS, FIRST_MS * FACTOR ** Math.min(attempt - 1, EXPONENT_MAX));
 }

@@ -183,7 +183,7 @@ test("a handler that corrects an invalid completion keeps the later messages of 
   const { cluster, client } = await start();
   await client.createQueue("q.fifo");
   const queue = client.queue("q.fifo");
-  await queue.sendBatch(BODIES.map((body) => ({ body, groupId: "g", deduplicationId: body })));
+  await queue.sendBatch(BODIES.map((body) => ({ body, groupId: "g", key: body })));
   const countInFlight = async () =>
     (await client.peekMessages("q.fifo", { state: "in_flight" })).messages.length;
   const before: number[] = [];

@@ -13,7 +13,6 @@ import type {
   RedriveOutcome,
   RescheduleOutcome,
   ResultOptions,
-  RetryOutcome,
 } from "../api/queue-handle-types.ts";
 import type {
   ListSchedulesOptions,
@@ -102,11 +101,6 @@ export abstract class BaseQueue {
 
   redrive(messageId: string, options: CallOptions = {}): Promise<RedriveOutcome> {
     return redriveMessage(this.#deps.calls, messageId, options);
-  }
-
-  async retry(messageId: string, options: CallOptions = {}): Promise<RetryOutcome> {
-    const outcome = await this.redrive(messageId, options);
-    return outcome === "redriven" ? "retried" : outcome;
   }
 
   result<Result>(target: MessageTarget, options: ResultOptions = {}): Promise<JobResult<Result>> {

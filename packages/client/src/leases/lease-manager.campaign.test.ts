@@ -55,7 +55,7 @@ test("shortening a batch never lengthens a lease that expires sooner", () => {
     queue: "jobs",
     receipt: "",
     receiptHandle: "",
-    receiveCount: 1,
+    attempt: 1,
     deadlineMs,
     batch: undefined,
     batchIndex: 0,
@@ -115,7 +115,7 @@ test.each(["work", "messages"] as const)(
     await jobs.send("x");
     const counts: number[] = [];
     const handle = async (message: Message): Promise<void> => {
-      counts.push(message.receiveCount);
+      counts.push(message.attempt);
       await new Promise<void>((resolve) => void transport.timers.schedule(5_000, resolve));
       await message.ack();
     };

@@ -32,7 +32,7 @@ function trackLease(thread: RenewalThread, nowMs: number): Leased {
     queue: "jobs",
     receipt: "handle",
     receiptHandle: "handle",
-    receiveCount: 1,
+    attempt: 1,
     // The deadline is near enough for the thread to renew the lease, and far enough for a busy machine.
     deadlineMs: nowMs + 10_000,
     batch: undefined,

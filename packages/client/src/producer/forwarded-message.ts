@@ -7,6 +7,7 @@ import type { AttributeValue, BodyMessage } from "../api/new-message.ts";
 
 /** The client's messages also have their attributes with the data types, which their public interface leaves out. */
 interface ReceivedMessage extends BodyMessage {
+  readonly deduplicationId?: string | undefined;
   readonly typedAttributes?: readonly HotAttribute[];
 }
 

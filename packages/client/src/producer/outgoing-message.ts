@@ -74,9 +74,7 @@ const OPTIONS: RulesOf<Omit<MessageOptions, keyof JobOptions>> = {
   at: isTime,
   traceHeader: isTraceHeader,
   groupId: isId,
-  // `key` is checked first, because `deduplicationId` defaults to it.
   key: isId,
-  deduplicationId: isId,
   attributes: checkedLater,
 };
 const ALL_OPTIONS = { ...OPTIONS, ...JOB_OPTIONS };
@@ -111,7 +109,7 @@ export function toOutgoingMessage(
   const body = bodyOf(content);
   const options = hasOnlyContent(content) ? content : optionsOf(content);
   checkMessageOptions(options);
-  const { traceHeader, groupId, key, deduplicationId = key } = options;
+  const { traceHeader, groupId, key: deduplicationId } = options;
   const delayMs = delayOf(options, queue.timers);
   if (queue.isFifo) checkFifo({ groupId, delayMs }, queue);
   const attributes =
@@ -142,18 +140,12 @@ export function optionsOf(message: MessageOptions): MessageOptions {
 
 /** Throws INVALID_ARGUMENT if an option of a message is invalid or contradicts another. */
 export function checkMessageOptions(options: MessageOptions): void {
-  const { delayMs, at, traceHeader, groupId, key, deduplicationId = key } = options;
+  const { delayMs, at, traceHeader, groupId, key } = options;
   // Most messages have at most a trace header, and need no pass over the table of rules.
-  const hasIds = groupId !== undefined || key !== undefined || deduplicationId !== undefined;
+  const hasIds = groupId !== undefined || key !== undefined;
   const isTraceValid = traceHeader === undefined || isTraceHeader(traceHeader) === undefined;
   if (delayMs === undefined && at === undefined && !hasIds && isTraceValid) return;
-  checkValues(
-    { delayMs: roundUp(delayMs), at, traceHeader, groupId, key, deduplicationId },
-    OPTIONS,
-  );
-  if (key !== undefined && deduplicationId !== key) {
-    throw new KQueueyError("INVALID_ARGUMENT", "key and deduplicationId are aliases: set only one");
-  }
+  checkValues({ delayMs: roundUp(delayMs), at, traceHeader, groupId, key }, OPTIONS);
   if (at !== undefined && delayMs !== undefined) {
     throw new KQueueyError("INVALID_ARGUMENT", "set either at or delayMs on a message, not both");
   }

@@ -352,7 +352,7 @@ export class Sender {
     const reason = "deduplication-id-required";
     if (!hasReason(thrown, reason)) return thrown;
     const text =
-      `a message to ${this.#name} needs a deduplicationId, unless the queue derives one from the ` +
+      `a message to ${this.#name} needs a key, unless the queue derives one from the ` +
       "body: ensureQueue with fifo.contentBasedDeduplication";
     return new KQueueyError("INVALID_ARGUMENT", text, { details: { reason }, cause: thrown });
   }

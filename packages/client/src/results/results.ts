@@ -217,10 +217,8 @@ function keepMsOf(message: NewMessage): number {
 /** Whether a message can be a duplicate only because of its slot. */
 function hasSlotWithoutKey(message: NewMessage): boolean {
   if (typeof message === "string" || isBytes(message)) return false;
-  return (
-    message.slot !== undefined &&
-    (message.key ?? message.deduplicationId ?? undefined) === undefined
-  );
+  const { slot, key } = isReceived(message) ? forwardedMessage(message) : message;
+  return slot !== undefined && (key ?? undefined) === undefined;
 }
 
 function resultExpired(messageId: string): KQueueyError {

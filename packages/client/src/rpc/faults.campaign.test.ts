@@ -74,7 +74,7 @@ describe("lost responses", () => {
     const receiving = queue.receive({ waitMs: 0 });
     await cluster.advance(1_000);
     const [message] = await receiving;
-    expect(message).toMatchObject({ text: "x", receiveCount: 1, fencingToken: 1 });
+    expect(message).toMatchObject({ text: "x", attempt: 1, fencingToken: 1 });
     expect(await message?.ack()).toBe(true);
   });
 

@@ -19,13 +19,13 @@ test("a worker keeps processing across a lease expiry and a leader crash", async
   const orders = client.queue("orders");
   await orders.send("first");
   const [first] = await orders.receive({ visibilityTimeoutMs: 30_000 });
-  expect(first?.receiveCount).toBe(1);
+  expect(first?.attempt).toBe(1);
   await kq.advance("29s");
   expect(await orders.receive()).toEqual([]);
   await kq.advance("1s");
   const done: string[] = [];
   const worker = orders.work((message) => {
-    done.push(`${message.text} ${message.receiveCount}`);
+    done.push(`${message.text} ${message.attempt}`);
   });
   await kq.until(() => done.length === 1);
   expect(done).toEqual(["first 2"]);

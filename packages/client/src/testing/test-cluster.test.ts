@@ -58,7 +58,7 @@ test("when intercept returns lose for a waiting long poll, its connection closes
   await cluster.advance(1_000);
   expect(receives).toBe(2);
   await queue.send("x");
-  expect(await receiving).toMatchObject([{ text: "x", receiveCount: 1 }]);
+  expect(await receiving).toMatchObject([{ text: "x", attempt: 1 }]);
 });
 
 test("a paused node holds back the response to a long poll until it is resumed", async () => {

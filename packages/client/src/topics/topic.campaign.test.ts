@@ -120,9 +120,9 @@ test("a handler publishes its follow-up message only in the attempt that succeed
   await topic.subscribe("other");
   await queue.send("job");
   const worker = queue.work(
-    ({ receiveCount }, { send }) => {
-      send(topic, { data: receiveCount - 1 });
-      if (receiveCount === 2) throw new Error("failed");
+    ({ attempt }, { send }) => {
+      send(topic, { data: attempt - 1 });
+      if (attempt === 2) throw new Error("failed");
     },
     { onError: () => undefined },
   );

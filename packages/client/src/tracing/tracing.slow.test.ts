@@ -56,7 +56,7 @@ test("a handler's span continues the sender's trace and is the parent of the han
     async (message) => {
       seen.push(message.data, message.attributes["kind"]);
       tracer.startSpan("charge").end();
-      if (message.receiveCount === 1) throw new Error("no money");
+      if (message.attempt === 1) throw new Error("no money");
     },
     { onError: () => undefined },
   );

@@ -104,12 +104,12 @@ export class Tracing {
   ): (message: Message, context: Context & { span: HandlerSpan | undefined }) => Promise<unknown> {
     const { propagation, trace, ROOT_CONTEXT, SpanKind } = this.#api;
     return (message, running) => {
-      const { queue, id, receiveCount } = message;
+      const { queue, id, attempt } = message;
       const sent = propagation.extract(ROOT_CONTEXT, carrierOf(message));
       const attributes = {
         ...spanAttributes(queue, "process"),
         "messaging.message.id": id,
-        "messaging.message.delivery_count": receiveCount,
+        "messaging.message.delivery_count": attempt,
       };
       const sender = trace.getSpanContext?.(sent);
       const links = sender === undefined ? [] : [{ context: sender }];

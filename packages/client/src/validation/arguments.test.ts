@@ -146,8 +146,23 @@ const CASES: readonly (readonly [call: string, make: () => unknown, expected: st
     () => client.setQueueAttributes("q", { retentionMs: 5 }),
     "retentionMs is 5; it must be a whole number from 60000",
   ],
+  [
+    "send with the native API's name for the key",
+    () => queue.send(js({ body: "x", deduplicationId: "k" })),
+    "the property deduplicationId of a message would not be stored",
+  ],
+  [
+    "work with an unknown field in retry",
+    () => queue.work(() => {}, js({ retry: { first: 5 } })),
+    "retry has no option first",
+  ],
+  [
+    "peekMessages with the native API's name for a state",
+    () => client.peekMessages("q", js({ state: "ready" })),
+    'state is "ready"',
+  ],
   ["listQueues", () => client.listQueues(js({ prefix: 5 })), "prefix is 5; it must be a string"],
-  ["cancelMoveTask", () => client.cancelMoveTask("q", js(undefined)), "taskId is undefined"],
+  ["cancelRedrive", () => client.cancelRedrive("q", js(undefined)), "taskId is undefined"],
   [
     "listQueueStats",
     () => client.listQueueStats(js({ queues: "q" })),

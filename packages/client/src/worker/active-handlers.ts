@@ -55,7 +55,7 @@ export class ActiveHandler implements MessageContext, JobFacts, JobHandler {
   }
 
   get attempt(): number {
-    return this.message.receiveCount;
+    return this.message.attempt;
   }
 
   /** Programs from before this property existed assign their own `attempt`. */

@@ -20,8 +20,8 @@ async function startWorkers({ kq, queue }: JobCluster, warmUpJobs = 0): Promise<
       .client()
       .queue("q")
       .work(
-        ({ text, receiveCount }) =>
-          text === "long" ? new Promise<void>(() => own.push(receiveCount)) : undefined,
+        ({ text, attempt }) =>
+          text === "long" ? new Promise<void>(() => own.push(attempt)) : undefined,
         { concurrency: 10, stopTimeoutMs: 0, onError: noop },
       );
     workers.push(worker);

@@ -109,9 +109,9 @@ test("each handler and callback starts in the context of the call to work", asyn
   };
   const worker = tenant.run("worker", () =>
     jobs.work(
-      ({ text, receiveCount }) => {
+      ({ text, attempt }) => {
         enter(text);
-        if (receiveCount === 1) throw new Error("fails once");
+        if (attempt === 1) throw new Error("fails once");
         return Promise.resolve();
       },
       { concurrency: 2, onError: () => enter("onError") },
@@ -131,8 +131,8 @@ test("callbacks that reject cause warnings, and the message is still retried", a
   const options: object = Object.fromEntries(
     ["onError", "retryDelayMs", "errorText"].map((name) => [name, rejecting(name)]),
   );
-  const worker = jobs.work(({ receiveCount }) => {
-    if (receiveCount === 1) throw new Error("fails once");
+  const worker = jobs.work(({ attempt }) => {
+    if (attempt === 1) throw new Error("fails once");
   }, options);
   await kq.until(() => worker.stats().completed === 1);
   for (const name of Object.keys(options)) expect(warnings.join()).toContain(`${name} rejected`);
@@ -161,8 +161,8 @@ test("a message is retried whatever value its handler throws", async () => {
   const { kq, jobs } = await start(values.length);
   captureWarnings();
   const lastErrors: unknown[] = [];
-  const worker = jobs.work(({ receiveCount, lastError }) => {
-    if (receiveCount === 1) throw values.pop();
+  const worker = jobs.work(({ attempt, lastError }) => {
+    if (attempt === 1) throw values.pop();
     lastErrors.push(lastError);
   });
   await kq.until(() => worker.stats().completed === 7);

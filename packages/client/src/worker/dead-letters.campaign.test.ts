@@ -23,9 +23,9 @@ test("a message whose handler throws DeadLetter skips its retries, keeps the rea
   const errors: unknown[] = [];
   const counts: number[] = [];
   const worker = jobs.work(
-    ({ receiveCount }) => {
-      counts.push(receiveCount);
-      if (receiveCount === 1) throw new Error("not yet");
+    ({ attempt }) => {
+      counts.push(attempt);
+      if (attempt === 1) throw new Error("not yet");
       if (counts.length === 2) throw new DeadLetter("no such colour\nat all");
     },
     { onError: (error) => errors.push(error) },
@@ -43,7 +43,7 @@ test("a message whose handler throws DeadLetter skips its retries, keeps the rea
   expect(errors.map(String)).toEqual(["Error: not yet", "DeadLetter: no such colour\nat all"]);
   expect(worker.stats()).toMatchObject({ completed: 0, failed: 2 });
 
-  await client.startMoveTask("dead");
+  await client.redrive("dead");
   await kq.until(() => worker.stats().completed === 1);
   // The redrive resets the receive count, so the handler failed once more.
   expect(counts).toEqual([1, 2, 1, 2]);

@@ -62,11 +62,11 @@ export class DeadLetters {
    * until the dead-letter policy is known, which is first fetched when the worker sees a redelivered message.
    */
   isLastAttempt(message: DeliveredMessage): boolean {
-    const { receiveCount } = message;
-    if (receiveCount > 1 && message.isLastAttempt === true) return true;
+    const { attempt } = message;
+    if (attempt > 1 && message.isLastAttempt === true) return true;
     // This check is only a precaution, so a stale policy is acceptable.
-    if (receiveCount > 1) this.#refreshPolicy(POLICY_MAX_AGE_MS).catch(() => undefined);
-    return this.#policy !== undefined && receiveCount >= this.#policy.maximumReceives;
+    if (attempt > 1) this.#refreshPolicy(POLICY_MAX_AGE_MS).catch(() => undefined);
+    return this.#policy !== undefined && attempt >= this.#policy.maximumReceives;
   }
 
   /**
@@ -83,7 +83,7 @@ export class DeadLetters {
     // If the dead-letter queue was deleted, a final release redelivers the message at once, and the handler would fail
     // again in an endless loop. So when a message comes back with the same reason, check that the dead-letter queue
     // exists.
-    const wasRedelivered = message.receiveCount > 1 && message.lastError === finalReason(reason);
+    const wasRedelivered = message.attempt > 1 && message.lastError === finalReason(reason);
     if (wasRedelivered) await this.#checkExists(deadLetter.queue);
   }
 

@@ -38,10 +38,10 @@ test("a hold stops its group, including prefetched messages, and no other group"
   const { kq, queue } = await startJobCluster();
   const started: string[] = [];
   const worker = queue.work(
-    async ({ text, receiveCount }) => {
+    async ({ text, attempt }) => {
       started.push(text);
       await sleep(kq, 100);
-      if (text === "a1" && receiveCount === 1) throw new RetryLater("429", { holdGroupMs: 60_000 });
+      if (text === "a1" && attempt === 1) throw new RetryLater("429", { holdGroupMs: 60_000 });
     },
     { concurrency: 1, prefetch: 5, onError: ignore },
   );

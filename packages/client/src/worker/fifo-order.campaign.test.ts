@@ -48,8 +48,8 @@ test("a failed message blocks its own group but no other", async () => {
   const { kq, accounts } = await start({ a: 3, b: 30 });
   const done: string[] = [];
   const worker = accounts.work(
-    ({ text, receiveCount }) => {
-      if (text === "a0" && receiveCount < 3) throw new Error("not yet");
+    ({ text, attempt }) => {
+      if (text === "a0" && attempt < 3) throw new Error("not yet");
       done.push(text);
     },
     { onError: () => undefined },
@@ -126,8 +126,8 @@ test.each(ENDS)(
     let ended: string | undefined;
     const worker = accounts.work(
       async (message) => {
-        const { text, receiveCount } = message;
-        started.push(`${text} ${receiveCount}`);
+        const { text, attempt } = message;
+        started.push(`${text} ${attempt}`);
         if (ended !== undefined || worker.stats().waiting < 3) return;
         ended = text;
         await end(message, pass);
@@ -147,7 +147,7 @@ test("the next message of a group starts after the handler's own ack, even if th
   const { kq, accounts } = await start({ a: 30 });
   const started: string[] = [];
   const worker = accounts.work((message) => {
-    started.push(`${message.text} ${message.receiveCount}`);
+    started.push(`${message.text} ${message.attempt}`);
     void message.ack();
   });
   await kq.until(() => worker.stats().completed === 30);
@@ -169,7 +169,7 @@ test("a stopping worker releases blocked messages in order, without counting the
   await kq.advance("2s");
   await stopped;
   const left = await accounts.receive({ maxMessages: 30 });
-  const given = left.map(({ text, receiveCount }) => `${text} ${receiveCount}`);
+  const given = left.map(({ text, attempt }) => `${text} ${attempt}`);
   const expected = Array.from({ length: 30 }, (_, i) => `a${i} 1`).slice(started.length);
   expect(given).toEqual(expected);
   expect(expected.length).toBeGreaterThan(prefetched);

@@ -44,9 +44,9 @@ describe("follow-up messages and results", () => {
     const bodies = Array.from({ length: 30 }, (_, at) => `m${at}`);
     await queue.sendBatch(bodies);
     queue.work(
-      ({ text, receiveCount }, { send }) => {
+      ({ text, attempt }, { send }) => {
         send("other", text);
-        if (receiveCount === 1) throw new Error("the first attempt fails");
+        if (attempt === 1) throw new Error("the first attempt fails");
       },
       { onError: ignore },
     );
@@ -71,7 +71,7 @@ describe("follow-up messages and results", () => {
     const errors: unknown[] = [];
     const worker = client
       .queue("q")
-      .work(({ receiveCount }, { send }) => send("other", `run ${receiveCount}`), {
+      .work(({ attempt }, { send }) => send("other", `run ${attempt}`), {
         onError: (error) => void errors.push(error),
       });
     await cluster.advance(15_000);

@@ -80,9 +80,9 @@ test("a retryDelayMs that returns no number is reported, and the default delay a
     onError: (error: unknown) => errors.push(String(error)),
   };
   const counts: number[] = [];
-  const worker = client.queue("jobs").work(({ receiveCount }) => {
-    counts.push(receiveCount);
-    if (receiveCount < 3) throw new Error("not yet");
+  const worker = client.queue("jobs").work(({ attempt }) => {
+    counts.push(attempt);
+    if (attempt < 3) throw new Error("not yet");
   }, options);
   await kq.until(() => errors.length === 2);
   expect(errors[1]).toContain("the result of retryDelayMs is a promise (await it); it must be");
@@ -102,8 +102,8 @@ test("an errorText that returns no string is reported, and the message is retrie
     errorText: () => null,
     onError: (error: unknown) => errors.push(String(error)),
   };
-  const worker = client.queue("jobs").work(({ receiveCount }) => {
-    if (receiveCount < 2) throw new Error("not yet");
+  const worker = client.queue("jobs").work(({ attempt }) => {
+    if (attempt < 2) throw new Error("not yet");
   }, options);
   await kq.until(() => worker.stats().completed === 1);
   expect(errors[1]).toContain("the result of errorText is null; it must be a string");
@@ -128,7 +128,7 @@ test.each<[string, (message: Message, queue: QueueHandle) => Promise<unknown>, n
   const worker = jobs.work(
     async (message, { signal }) => {
       signals.push(signal);
-      if (message.receiveCount > 1) return;
+      if (message.attempt > 1) return;
       await settle(message, jobs);
       await new Promise<void>((resolve) => void transport.timers.schedule(60_000, resolve));
     },
@@ -159,7 +159,7 @@ test.each([
   const again: number[] = [];
   const worker = jobs.work(
     async (message) => {
-      if (message.receiveCount > 1) again.push(message.receiveCount);
+      if (message.attempt > 1) again.push(message.attempt);
       const acked = message.ack();
       await (isCaught ? acked.catch(() => false) : acked);
     },

@@ -115,7 +115,7 @@ export class Intake {
     const { batches, deadLetters } = this.#deps;
     if (batches !== undefined) return batches.runsAlone(message);
     if (message.grant?.requiresClaims === true)
-      return message.receiveCount > 1 && message.isLastAttempt === true;
+      return message.attempt > 1 && message.isLastAttempt === true;
     return message.isLastAttempt === true || deadLetters.isLastAttempt(message);
   }
 }

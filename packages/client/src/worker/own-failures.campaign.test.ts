@@ -82,8 +82,8 @@ test("a worker that is cut off from a healthy cluster uses the attempt of its ru
   const attempts: number[] = [];
   await queue.send("job");
   client.queue("q").work(
-    async ({ receiveCount }, context) => {
-      if (attempts.push(receiveCount) > 1) return;
+    async ({ attempt }, context) => {
+      if (attempts.push(attempt) > 1) return;
       cutOff();
       await aborted(context);
       throw context.signal.reason;

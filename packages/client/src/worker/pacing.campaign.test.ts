@@ -10,7 +10,7 @@ test("messages that the first poll received in excess from a limited queue lose 
   const { kq, queue } = await startJobCluster({ limit: { inFlight: 1_000 } });
   await queue.sendBatch(["a", "b", "c", "d"]);
   const counts: number[] = [];
-  queue.work(({ receiveCount }) => void counts.push(receiveCount), {
+  queue.work(({ attempt }) => void counts.push(attempt), {
     concurrency: 1,
     prefetch: 9,
   });

@@ -9,8 +9,8 @@ describe.each(QUEUE_KINDS)("a %s queue", (kind) => {
     for (const text of ["a", "b", "c"]) await send(text);
     const runs: string[] = [];
     const worker = queue.work(
-      ({ text, receiveCount }) => {
-        if (runs.push(`${text}${receiveCount}`) > 1) return;
+      ({ text, attempt }) => {
+        if (runs.push(`${text}${attempt}`) > 1) return;
         worker.pause?.();
         throw new Postpone({ delayMs: 0 });
       },
@@ -33,5 +33,5 @@ test("a worker that is paused during a long poll leaves new messages to other co
   worker.pause?.();
   await send("a");
   await kq.advance(100);
-  expect(await queue.receive()).toMatchObject([{ text: "a", receiveCount: 1 }]);
+  expect(await queue.receive()).toMatchObject([{ text: "a", attempt: 1 }]);
 });

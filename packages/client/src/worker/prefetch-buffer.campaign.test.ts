@@ -70,9 +70,9 @@ describe.each(CONSUMERS)("%s with a slow handler", (_name, consume) => {
         ttlMs,
       });
       const started: string[] = [];
-      consume(cluster, async ({ text, receiveCount }) => {
+      consume(cluster, async ({ text, attempt }) => {
         if (text === "slow") await sleep(kq, 2_000);
-        else if (text !== "fast") started.push(`${text} ${receiveCount}`);
+        else if (text !== "fast") started.push(`${text} ${attempt}`);
       });
       await kq.advance(100);
       expect(await client.describeQueue("q")).toMatchObject({ inFlight: 2 });

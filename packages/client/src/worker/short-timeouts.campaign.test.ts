@@ -30,5 +30,5 @@ test("a plain receive leaves a message visible if the visibility timeout is 0", 
   const { queue } = await startJobCluster({ visibilityTimeoutMs: 0 });
   await queue.send("job");
   await queue.receive();
-  expect(await queue.receive()).toMatchObject([{ receiveCount: 2 }]);
+  expect(await queue.receive()).toMatchObject([{ attempt: 2 }]);
 });

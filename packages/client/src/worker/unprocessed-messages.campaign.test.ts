@@ -22,7 +22,7 @@ test("workers that are restarted repeatedly dead-letter nothing, because releasi
     const worker = jobs.work(handler, { concurrency: 1, prefetch: 19, stopTimeoutMs: 0 });
     await kq.until(() => worker.stats().waiting === 18);
     const [, message] = started;
-    expect(message?.receiveCount).toBe(1);
+    expect(message?.attempt).toBe(1);
     await message?.ack();
     await jobs.sendBatch(["another", "another"]);
     const stopped = worker.stop();
@@ -31,7 +31,7 @@ test("workers that are restarted repeatedly dead-letter nothing, because releasi
   }
   expect(await client.describeQueue("jobs")).toMatchObject({ available: 20, inFlight: 0 });
   const left = await jobs.receive({ maxMessages: 20 });
-  expect(left.map(({ receiveCount }) => receiveCount)).toEqual(Array(20).fill(1));
+  expect(left.map(({ attempt }) => attempt)).toEqual(Array(20).fill(1));
   expect(await client.describeQueue("dead")).toMatchObject({ available: 0 });
   await kq.stop();
 });
@@ -57,7 +57,7 @@ test("a worker that stops after a failover releases unprocessed messages without
   await kq.advance("2s");
   await stopped;
   const left = await jobs.receive({ maxMessages: 3 });
-  expect(left.map(({ receiveCount }) => receiveCount)).toEqual([1, 1]);
+  expect(left.map(({ attempt }) => attempt)).toEqual([1, 1]);
   await kq.stop();
 });
 
@@ -71,7 +71,7 @@ test("leaving a messages() loop releases prefetched messages without counting th
     if (message.text === "a") break;
   }
   const left = await jobs.receive({ maxMessages: 3 });
-  expect(left.map(({ text, receiveCount }) => [text, receiveCount])).toEqual([
+  expect(left.map(({ text, attempt }) => [text, attempt])).toEqual([
     ["b", 1],
     ["c", 1],
   ]);
@@ -93,7 +93,7 @@ test("messages that a stopping worker's last poll receives are released before t
   await closed;
   expect(worker.stats().completed).toBe(0);
   const left = await near.queue("jobs").receive({ maxMessages: 3 });
-  expect(left.map(({ receiveCount }) => receiveCount)).toEqual([1, 1, 1]);
+  expect(left.map(({ attempt }) => attempt)).toEqual([1, 1, 1]);
 });
 
 test("messages that the last poll of a messages() loop receives are released before the client closes", async () => {
@@ -126,7 +126,7 @@ test("no handler starts a message whose lease expired while the process was stal
   const client = createClient({ endpoints, transport: withLatency(transport) });
   const counts: number[] = [];
   const errors: unknown[] = [];
-  const worker = client.queue("jobs").work(({ receiveCount }) => void counts.push(receiveCount), {
+  const worker = client.queue("jobs").work(({ attempt }) => void counts.push(attempt), {
     onError: (error) => errors.push(error),
   });
   await cluster.advance(5_000);
@@ -164,8 +164,8 @@ test("a message that is redelivered while its timed-out handler still runs is re
   await client.queue("jobs").send("x");
   const counts: number[] = [];
   let end: (() => void) | undefined;
-  const handler = ({ receiveCount }: Message): Promise<void> => {
-    counts.push(receiveCount);
+  const handler = ({ attempt }: Message): Promise<void> => {
+    counts.push(attempt);
     return new Promise((resolve) => {
       end = resolve;
     });
@@ -199,7 +199,7 @@ test("closing the client releases the prefetched messages of its loops without c
   };
   await expect(loop()).rejects.toMatchObject({ code: "CANCELLED" });
   const left = await kq.client().queue("jobs").receive({ maxMessages: 3 });
-  expect(left.map(({ text, receiveCount }) => [text, receiveCount])).toEqual([
+  expect(left.map(({ text, attempt }) => [text, attempt])).toEqual([
     ["b", 1],
     ["c", 1],
   ]);

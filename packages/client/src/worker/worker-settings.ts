@@ -82,7 +82,7 @@ export function settingsOf(
 
 /** The default `onError`. A `DeadLetter` or `RetryLater` is deliberate, so its stack trace is omitted. */
 function warnOfError(queue: string, error: unknown, message: Message | undefined): void {
-  const delivery = message && `, message ${message.id}, attempt ${message.receiveCount}`;
+  const delivery = message && `, message ${message.id}, attempt ${message.attempt}`;
   const isDeliberate = DeadLetter.is(error) || RetryLater.is(error);
   warn(isDeliberate ? failureText(error) : error, `queue ${queue}${delivery ?? ""}`);
 }

@@ -91,7 +91,7 @@ describe("Queue.work", () => {
     await cluster.advance(1);
     started[1]?.finish();
     await cluster.advance(1);
-    expect(started[1]?.message.receiveCount).toBe(1);
+    expect(started[1]?.message.attempt).toBe(1);
     await worker.stop();
     expect(await client.describeQueue("q")).toMatchObject({ available: 0, inFlight: 0 });
   });
@@ -178,8 +178,8 @@ describe("Queue.work", () => {
     const errors: string[] = [];
     const worker = queue.work(
       (message) => {
-        deliveries.push(message.receiveCount);
-        if (message.receiveCount < 4) throw new Error("not yet");
+        deliveries.push(message.attempt);
+        if (message.attempt < 4) throw new Error("not yet");
       },
       { onError: (error, message) => errors.push(`${String(error)} ${message?.text}`) },
     );
@@ -202,7 +202,7 @@ describe("Queue.work", () => {
     const deliveries: number[] = [];
     const worker = queue.work(
       (message) => {
-        deliveries.push(message.receiveCount);
+        deliveries.push(message.attempt);
         throw new Error("never");
       },
       { retry: { initialMs: 100, factor: 10, maxMs: 2_000, jitterPercent: 0 }, onError: () => {} },
@@ -245,14 +245,14 @@ describe("Queue.work", () => {
       else started[i]?.finish();
       await cluster.advance(10);
     }
-    expect(started[6]?.message.receiveCount).toBe(2);
+    expect(started[6]?.message.attempt).toBe(2);
     await queue.sendBatch(["a", "b"]);
     await cluster.advance(30_000);
     expect(worker.stats()).toMatchObject({ running: 1, waiting: 0 });
     expect(await client.describeQueue("q")).toMatchObject({ available: 2, inFlight: 1 });
     started[6]?.finish();
     await cluster.advance(10);
-    expect(started[7]?.message.receiveCount).toBe(1);
+    expect(started[7]?.message.attempt).toBe(1);
     started[7]?.finish();
     await cluster.advance(10);
     started[8]?.finish();
@@ -288,7 +288,7 @@ describe("Queue.work", () => {
     expect(started[0]?.context.signal.reason).toMatchObject({ code: "DEADLINE_EXCEEDED" });
     started[0]?.fail(new Error("stopped"));
     await cluster.advance(100);
-    expect(started[1]?.message.receiveCount).toBe(2);
+    expect(started[1]?.message.attempt).toBe(2);
     started[1]?.finish();
     await worker.stop();
     expect(await client.describeQueue("q")).toMatchObject({ available: 0, inFlight: 0 });
@@ -330,7 +330,7 @@ describe("Queue.work", () => {
     await cluster.advance(0);
     await queue.release([started[0]?.message.receiptHandle ?? ""]);
     const [other] = await client.queue("q").receive();
-    expect(other?.receiveCount).toBe(2);
+    expect(other?.attempt).toBe(2);
     started[0]?.finish();
     await cluster.advance(10);
     expect(errors).toMatchObject([{ code: "RECEIPT_STALE" }]);
@@ -519,7 +519,7 @@ describe("Queue.messages", () => {
     expect(await client.describeQueue("q")).toMatchObject({ available: 1, inFlight: 1 });
     const { value } = await first;
     expect(await value?.ack()).toBe(true);
-    expect((await iterator.next()).value?.receiveCount).toBe(1);
+    expect((await iterator.next()).value?.attempt).toBe(1);
     await iterator.return();
   });
 

@@ -129,8 +129,8 @@ export class Cell {
 
   async #work(messages: readonly Message[], context: Context, workMs: number): Promise<void> {
     const { reaction } = this.plan;
-    const jobs = messages.flatMap(({ text, receiveCount }) => {
-      this.jobs[Number(text)]?.attempts.push(receiveCount);
+    const jobs = messages.flatMap(({ text, attempt }) => {
+      this.jobs[Number(text)]?.attempts.push(attempt);
       return this.jobs[Number(text)] ?? [];
     });
     if (jobs.some(({ attempts }) => attempts.length === 1)) {

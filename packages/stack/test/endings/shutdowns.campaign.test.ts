@@ -21,7 +21,7 @@ test.each(["close", "exit", "linger"] as const)(
         const running: number[] = [];
         const worker = client
           .queue("videos")
-          .work(({ receiveCount }) => new Promise(() => running.push(receiveCount)), {
+          .work(({ attempt }) => new Promise(() => running.push(attempt)), {
             stopTimeoutMs: 1_000,
           });
         // No handler ever ends, so suspects would never get their turns.
@@ -56,8 +56,8 @@ test.each([
       const attempts: number[] = [];
       const start = (): void => {
         const app = stack.spawn(`worker-${attempts.length}`, { hasRenewalThread: true });
-        const handler = ({ receiveCount }: { receiveCount: number }): Promise<void> => {
-          attempts.push(receiveCount);
+        const handler = ({ attempt }: { attempt: number }): Promise<void> => {
+          attempts.push(attempt);
           app.after(100, () => void end(worker, app).then(start));
           return new Promise(() => undefined);
         };

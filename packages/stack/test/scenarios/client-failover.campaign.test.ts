@@ -127,8 +127,8 @@ test("a message is retried when its handler throws, and a send to a missing queu
     const counts: number[] = [];
     const worker = queue.work(
       (message) => {
-        counts.push(message.receiveCount);
-        if (message.receiveCount < 3) throw new Error("not yet");
+        counts.push(message.attempt);
+        if (message.attempt < 3) throw new Error("not yet");
       },
       { retryDelayMs: () => 0, onError: () => undefined },
     );

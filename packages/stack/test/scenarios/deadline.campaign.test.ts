@@ -41,7 +41,7 @@ test.each(["kill", "pause"] as const)(
       });
       expect(stack.nowMs - calledAtMs).toBeGreaterThanOrEqual(LEASE_MS);
       expect(stack.nowMs - calledAtMs).toBeLessThan(LEASE_MS + LATE_MS);
-      expect(second).toMatchObject(first.map(({ id, text }) => ({ id, text, receiveCount: 2 })));
+      expect(second).toMatchObject(first.map(({ id, text }) => ({ id, text, attempt: 2 })));
       const lastToken = Math.max(...first.map(({ fencingToken }) => fencingToken));
       for (const { fencingToken } of second) expect(fencingToken).toBeGreaterThan(lastToken);
     }),

@@ -1,6 +1,8 @@
 /** Tests on every layout that a message from another queue never cancels a dead letter of unknown relative age. */
+
 import assert from "node:assert/strict";
 import { expect, test } from "vitest";
+import { moveTasksOf } from "../../../../packages/client/src/internal.ts";
 import type { Caller } from "./caller.ts";
 import { create, failAll, infallible } from "./generators/dead-letters.ts";
 import { inOwnRound } from "./generators/moves.ts";
@@ -103,8 +105,12 @@ async function deadLetter(caller: Caller, queue: string): Promise<string> {
 async function move(caller: Caller, from: string, destination?: string) {
   const [task] = await inOwnRound(
     caller,
-    () => caller.client.startMoveTask(from, destination === undefined ? {} : { destination }),
-    () => caller.client.listMoveTasks(from),
+    () =>
+      moveTasksOf(caller.client).startMoveTask(
+        from,
+        destination === undefined ? {} : { destination },
+      ),
+    () => moveTasksOf(caller.client).listMoveTasks(from),
   );
   return { moved: task?.moved, skipped: task?.skipped ?? 0 };
 }

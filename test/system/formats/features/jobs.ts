@@ -119,9 +119,9 @@ export const CHANGED_JOBS: Feature = {
     const queue = client.queue(name);
     const { messages } = await client.peekMessages(name, { state: "delayed" });
     assert.deepEqual(
-      messages.map(({ text, receiveCount, remainingMs = 0 }) => [
+      messages.map(({ text, attempts, remainingMs = 0 }) => [
         text,
-        receiveCount,
+        attempts,
         Math.round(remainingMs / DAY_MS),
       ]),
       [

@@ -8,7 +8,7 @@ test("a message is redelivered when its handler throws", async () => {
   const attempts = [];
   const worker = client.queue("orders").work(
     (message) => {
-      attempts.push(message.receiveCount);
+      attempts.push(message.attempt);
       if (attempts.length === 1) throw new Error("the payment service is unavailable");
     },
     { onError: () => undefined },

@@ -61,7 +61,7 @@ export function messageOf(value: object, moreFields = ""): MessageObject {
     attributes: withTypes(attributesOf(take("attributes")), take("attributeTypes")),
     delayMs: numberOf("delayMs", take("delayMs")),
     groupId: textOf("groupId", take("groupId")),
-    deduplicationId: keyOf(take),
+    key: keyOf(take),
     traceHeader: textOf("traceHeader", take("traceHeader")),
     ...jobOptionsOf(take),
   };

@@ -77,7 +77,7 @@ test("dlq redrive --to moves from a dead-letter queue, and never from an ordinar
     err: expect.stringContaining("mails has no dead letters"),
   });
   expect(t.spy.calls.filter(([method]) => method === "startMoveTask")).toEqual([
-    ["startMoveTask", "orders", { deadLetters: true, destination: "late" }],
+    ["startMoveTask", "failed", { destination: "late" }, "orders"],
     ["startMoveTask", "failed", { destination: "late" }],
   ]);
 });

@@ -196,7 +196,7 @@ function renderDeadLetters(
       message.id,
       ...(showsSource ? [sourceOf(message) ?? "-"] : []),
       `${formatShortDuration(Date.now() - message.sentAtMs)} ago`,
-      formatCount(message.receiveCount),
+      formatCount(message.attempts),
       shortened(reasonOf(message)),
       bodyPreview(message),
     ]),

@@ -128,11 +128,12 @@ export async function findDeadLetter(
 
 /** Returns why a dead letter failed. */
 export function reasonOf(message: PeekedMessage): string {
-  const { lastError, attributes, receiveCount, job } = message;
+  const { lastError, attributes, attempts: receiveCount, deadLetterSource, job } = message;
   const declared = attributes["DeadLetterReason"];
   if (lastError === undefined && typeof declared === "string") return declared;
   const attempts = (job?.attempts ?? []).map(({ number, error }) => ({ number, failure: error }));
-  const reason = describeExpiredLease({ ...message, job: { attempts } }) ?? lastError;
+  const attempted = { deadLetterSource, lastFailure: lastError, receiveCount, job: { attempts } };
+  const reason = describeExpiredLease(attempted) ?? lastError;
   if (reason !== undefined) return reason;
   return `no success after ${receiveCount} ${receiveCount === 1 ? "attempt" : "attempts"}`;
 }

@@ -4,6 +4,7 @@
  */
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterClient, MoveTask } from "@kqueuey/client";
+import { moveTasksOf } from "@kqueuey/client/internal";
 import { KQueueyError } from "@kqueuey/contract";
 import { print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
@@ -67,7 +68,7 @@ async function untilEnded(
 ): Promise<MoveTask> {
   const { signal } = context;
   while (true) {
-    const tasks = await client.listMoveTasks(call.queue, { signal });
+    const tasks = await moveTasksOf(client).listMoveTasks(call.queue, { signal });
     const task = tasks.find(({ taskId }) => taskId === call.taskId);
     if (task === undefined) {
       throw new KQueueyError("UNAVAILABLE", `the cluster no longer lists task ${call.taskId}`);

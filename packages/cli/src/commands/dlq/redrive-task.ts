@@ -1,5 +1,6 @@
 /** Starts, lists and cancels the tasks that redrive all dead letters of a queue. */
 import type { ClusterClient, MoveTask } from "@kqueuey/client";
+import { moveTasksOf } from "@kqueuey/client/internal";
 import type { Command } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
 import { countParser } from "../../args/values.ts";
@@ -63,7 +64,7 @@ export async function runTask(
   const { store, source } = target;
   if (list === true) {
     const tasks = await (source === undefined
-      ? client.listMoveTasks(store, { signal })
+      ? moveTasksOf(client).listMoveTasks(store, { signal })
       : client.listRedrives(source, { signal }));
     print(context, options, {
       json: tasks,
@@ -72,7 +73,7 @@ export async function runTask(
   } else if (taskId === undefined) await start(context, client, target, options);
   else {
     const { moved } = await (source === undefined
-      ? client.cancelMoveTask(store, taskId, { signal })
+      ? moveTasksOf(client).cancelMoveTask(store, taskId, { signal })
       : client.cancelRedrive(source, taskId, { signal }));
     print(context, options, {
       json: { queue: store, taskId, moved },
@@ -84,17 +85,17 @@ export async function runTask(
 async function start(
   context: CliContext,
   client: ClusterClient,
-  { store, source, command }: Target,
+  { store: queue, source, command }: Target,
   options: TaskOptions,
 ): Promise<void> {
   const { to, rate, json } = options;
   const isInteractiveRun = json !== true && context.outIsTerminal && context.isTyped?.() === true;
-  const { taskId, queue = store } = await client.startMoveTask(source ?? store, {
-    ...(source === undefined ? {} : { deadLetters: true }),
+  const task = {
     ...(to === undefined ? {} : { destination: to }),
     ...(rate === undefined ? {} : { messagesPerSecond: rate }),
     signal: context.signal,
-  });
+  };
+  const { taskId } = await moveTasksOf(client).startMoveTask(queue, task, source);
   const follows = options.follow ?? isInteractiveRun;
   if (json !== true) context.out(`started task ${taskId}\n`);
   else if (!follows) context.out(renderJson({ queue, taskId }));

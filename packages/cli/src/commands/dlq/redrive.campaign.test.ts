@@ -1,4 +1,5 @@
 /** Tests starting, following, listing and cancelling tasks with `kqueuey dlq redrive`. */
+import { moveTasksOf } from "@kqueuey/client/internal";
 import { expect, test } from "vitest";
 import { setUp } from "../../testing/command-line.ts";
 
@@ -10,7 +11,7 @@ test("dlq redrive starts a task, which can be listed and cancelled", async () =>
   const client = await t.client("dead");
   await client.createQueue("q", { attributes: { deadLetter } });
   const cluster = await t.cluster();
-  const latestTask = async () => (await client.listMoveTasks("dead"))[0];
+  const latestTask = async () => (await moveTasksOf(client).listMoveTasks("dead"))[0];
   await client.queue("dead").sendBatch(messages(2_000));
   expect((await t.run("dlq", "redrive", "dead", "--list")).out).toBe("no tasks\n");
 
@@ -55,7 +56,7 @@ test("dlq redrive waits for its task when it is run interactively or with --foll
   await client.createQueue("q", { attributes: { deadLetter } });
   const cluster = await t.cluster();
   t.spy.beforeCall = (method) => method === "listMoveTasks" && cluster.advance("5s");
-  const latestId = async () => (await client.listMoveTasks("dead"))[0]?.taskId;
+  const latestId = async () => (await moveTasksOf(client).listMoveTasks("dead"))[0]?.taskId;
 
   await client.queue("dead").sendBatch(messages(1_000));
   const followed = await t.run("dlq", "redrive", "dead", "--to", "q");

@@ -64,7 +64,7 @@ function renderMessage(message: PeekedMessage): string {
       ["message id", message.id],
       ["queue", sourceOf(message)],
       ["sent", message.isLost ? undefined : formatTime(message.sentAtMs)],
-      ["attempts", formatCount(message.receiveCount)],
+      ["attempts", formatCount(message.attempts)],
       ["reason", reasonOf(message)],
       ["group", message.groupId],
       ["key", message.deduplicationId],

@@ -44,7 +44,6 @@ export function addMessageExplain(parent: Command, context: CliContext): void {
     const json = {
       messageId: id,
       ...explanation,
-      attempts: explanation.receiveCount,
       record,
       next,
     };

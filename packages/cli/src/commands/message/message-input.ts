@@ -105,7 +105,7 @@ function withDefaults(message: MessageObject, options: InputOptions): MessageObj
     delayMs: message.delayMs ?? delay,
     attributes: { ...attribute, ...message.attributes },
     groupId: message.groupId ?? group,
-    deduplicationId: message.deduplicationId ?? key,
+    key: message.key ?? key,
   };
 }
 
@@ -116,7 +116,7 @@ function withOptions(body: string | Uint8Array, options: InputOptions): MessageO
     ...(delay === undefined ? {} : { delayMs: delay }),
     ...(attribute === undefined ? {} : { attributes: attribute }),
     ...(group === undefined ? {} : { groupId: group }),
-    ...(key === undefined ? {} : { deduplicationId: key }),
+    ...(key === undefined ? {} : { key }),
     ...jobOptionsOf(options),
   };
 }

@@ -153,7 +153,7 @@ function renderPage({ messages, nextAfter, queue }: PeekedPage, options: Options
       message.id,
       stateText(message, isDead),
       `${formatShortDuration(Date.now() - message.sentAtMs)} ago`,
-      formatCount(message.receiveCount),
+      formatCount(message.attempts),
       ...(hasJobs ? [jobs[index] ?? ""] : []),
       bodyPreview(message),
     ]),
@@ -201,6 +201,5 @@ export function messageToJson(message: PeekedMessage): Record<string, unknown> {
     ...(text === undefined ? { bodyBase64: Buffer.from(body).toString("base64") } : { body: text }),
     attributes: Object.fromEntries(values),
     ...others,
-    attempts: message.receiveCount,
   };
 }

@@ -57,7 +57,7 @@ test("receive --json prints one object per line", async () => {
     .split("\n")
     .map((line) => JSON.parse(line));
   expect(lines).toMatchObject([
-    { body: "hi", receiveCount: 1 },
+    { body: "hi", attempt: 1 },
     { bodyBase64: "/w==", leaseRemainingMs: expect.closeTo(30_000, -2) },
   ]);
   const outcomes = await queue.release(lines.map(({ receiptHandle }) => receiptHandle));

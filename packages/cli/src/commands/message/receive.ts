@@ -110,7 +110,7 @@ function printMessage(context: CliContext, options: Options, message: Message): 
   );
   const text = bodyText(message.body);
   const body = text ?? `${Buffer.from(message.body).toString("base64")} (base64)`;
-  const head = `message ${message.id}, attempt ${message.receiveCount}, ${seconds} s left\n`;
+  const head = `message ${message.id}, attempt ${message.attempt}, ${seconds} s left\n`;
   context.out(
     `${head}${renderPairs([...optionalFields(message), ...attributes, ["  receipt", message.receiptHandle]])}  ${escapeControls(body)}\n\n`,
   );

@@ -133,6 +133,18 @@ test("doctor warns about dead letters and a blocked group, and notes a queue wit
   expect(code).toBe(5);
 });
 
+test("doctor shows the last error of a job that keeps failing without a limit on attempts", async () => {
+  const t = setUp();
+  t.spy.stubStatus([{}]);
+  const client = await t.client();
+  await client.createQueue("mail", { attributes: { attempts: 0 } });
+  await client.queue("mail").send("a");
+  const options = { retryDelayMs: () => 10_000, onError: () => undefined };
+  client.queue("mail").work(() => Promise.reject(new Error("refused")), options);
+  await (await t.cluster()).advance("5m");
+  expect((await t.run("doctor")).out).toMatch(/has had \d+ attempts: Error: refused/);
+});
+
 test.each([
   ["a rate limit", { limit: { rate: { count: 1, perMs: 3_600_000 } } }],
   ["a rate limit per group", { groupLimit: { rate: { count: 1, perMs: 3_600_000 } } }],

@@ -17,7 +17,7 @@ const MESSAGE: Message = {
   sender: "shop",
   sentAtMs: 0,
   firstReceivedAtMs: 0,
-  receiveCount: 1,
+  attempt: 1,
   isLastAttempt: false,
   fencingToken: 1,
   deadLetterSource: undefined,

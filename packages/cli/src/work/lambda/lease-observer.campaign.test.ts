@@ -36,8 +36,8 @@ async function repeatsOf({
   );
   const startedMs = timers.nowMs();
   const runs: string[] = [];
-  const describe = ({ text, receiveCount }: Message): string =>
-    `${text}${receiveCount} at ${Math.round((timers.nowMs() - startedMs) / 1_000)}`;
+  const describe = ({ text, attempt }: Message): string =>
+    `${text}${attempt} at ${Math.round((timers.nowMs() - startedMs) / 1_000)}`;
   const runBatch: BatchApplication["runBatch"] = async ({ messages }, signal) => {
     if (runs.push(...messages.map(describe)) > 2) return { body: Buffer.alloc(0) };
     await act?.(queue, [messages[0]?.receiptHandle ?? ""]);

@@ -110,7 +110,7 @@ export class LeaseObserver {
     // The worker acknowledges a deleted message, so the replicated state must confirm what the leader has read.
     if (found.reason === "gone")
       return (await message.extend(leaseMs, options)) ? undefined : { kind: "deleted" };
-    if (found.reason !== "in_flight" || found.attempts !== message.receiveCount)
+    if (found.reason !== "in_flight" || found.attempts !== message.attempt)
       return { kind: "ended" };
     const { remainingMs = expectedMs } = found;
     const visibleAtMs = nowMs() + remainingMs;

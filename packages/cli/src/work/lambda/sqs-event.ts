@@ -23,7 +23,7 @@ function recordOf(message: TypedMessage, env: Environment): object {
     receiptHandle: message.receiptHandle,
     body,
     attributes: {
-      ApproximateReceiveCount: `${message.receiveCount}`,
+      ApproximateReceiveCount: `${message.attempt}`,
       AWSTraceHeader: message.traceHeader,
       SentTimestamp: `${message.sentAtMs}`,
       SequenceNumber: message.sequenceNumber,

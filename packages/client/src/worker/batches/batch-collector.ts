@@ -84,7 +84,7 @@ export class BatchCollector {
 
   /** A redelivery runs alone on its last attempt, because its earlier batches may have crashed the process. */
   runsAlone(message: DeliveredMessage): boolean {
-    return message.receiveCount > 1 && this.#deps.deadLetters.isLastAttempt(message);
+    return message.attempt > 1 && this.#deps.deadLetters.isLastAttempt(message);
   }
 
   /**

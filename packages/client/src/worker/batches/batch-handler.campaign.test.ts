@@ -187,7 +187,7 @@ describe.each(["jobs", "jobs.fifo"])("a batch handler on the queue %s", (name) =
     await kq.advance(100);
     await Promise.all([worker.stop(), kq.advance(600)]);
     const returned = await queue.receive({ maxMessages: 10 });
-    expect([returned.map(({ receiveCount }) => receiveCount), errors]).toEqual([[1, 1, 1], []]);
+    expect([returned.map(({ attempt }) => attempt), errors]).toEqual([[1, 1, 1], []]);
   });
 
   test("a message that the handler acknowledged before it threw is not repeated", async () => {
@@ -233,7 +233,7 @@ test("each marked message gets the usual treatment for its error", async () => {
     forEach((message, { fail }) => {
       const error = marks.get(message.text);
       if (marks.delete(message.text)) fail(message, error);
-      else done.push(`${message.text}${message.receiveCount}`);
+      else done.push(`${message.text}${message.attempt}`);
     }),
   );
   await kq.until(() => done.length === 3);

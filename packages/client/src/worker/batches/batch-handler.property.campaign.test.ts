@@ -83,7 +83,7 @@ test.each(["standard", "FIFO"])(
           const bytes = messages.reduce((sum, { body }) => sum + body.length, 0);
           if (messages.length > limits.maxMessages || bytes > limits.maxBytes)
             violations.push("a batch is too large");
-          if (messages.some(({ data, receiveCount }) => receiveCount > 1 && !isBad(data)))
+          if (messages.some(({ data, attempt }) => attempt > 1 && !isBad(data)))
             violations.push("a good job used an attempt");
           return transaction(committed, isFifo)(messages, batch);
         }, limits);

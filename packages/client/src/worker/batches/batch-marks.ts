@@ -62,7 +62,7 @@ export class BatchMarks implements BatchContext {
       job.send(target, followUp);
     };
     return {
-      attempt: message.receiveCount,
+      attempt: message.attempt,
       send,
       progress: job.progress,
       get signal() {

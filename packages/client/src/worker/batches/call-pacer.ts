@@ -42,9 +42,9 @@ export class CallPacer {
   }
 
   /** Records that a message failed alone, and returns how long its slot should stay unused. */
-  recordFailure(receiveCount: number): number {
+  recordFailure(attempt: number): number {
     // A redelivery has already waited for its retry delay. Bad messages return together, and must not block the worker.
-    if (receiveCount > 1) return 0;
+    if (attempt > 1) return 0;
     this.#failures += 1;
     const excess = this.#failures - OUTAGE_FAILURES;
     return excess < 0 ? 0 : Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** excess);

@@ -91,7 +91,7 @@ export class RunningBatch {
     this.#recordError(call);
     await this.#returnUndecided(call);
     if (members.length > 1 || !first.hasThrown) return;
-    const backoffMs = pacer.recordFailure(first.message.receiveCount);
+    const backoffMs = pacer.recordFailure(first.message.attempt);
     if (isRepeat) await this.#wait(backoffMs);
   }
 

@@ -2,8 +2,10 @@
  * Generates the scenarios for `attempts`, redrives and late renewals. One node could break their rules too, so each
  * step also states its result. A step uses queues of its own, and deletes them again.
  */
+
 import assert from "node:assert/strict";
 import type { NewQueueAttributes } from "../../../../../packages/client/src/index.ts";
+import { moveTasksOf } from "../../../../../packages/client/src/internal.ts";
 import type { Caller } from "../caller.ts";
 import { callText, type Step, step } from "../step.ts";
 import { DURATIONS, ROUND_MS } from "../timing.ts";
@@ -91,8 +93,8 @@ export function redriveOneSource(suffix: string): Step {
     assert.deepEqual(await textsIn(ours, "dead"), ["d1", "d3"]);
     const [task] = await inOwnRound(
       caller,
-      () => client.startMoveTask(ours, { deadLetters: true }),
-      () => client.listMoveTasks(shared),
+      () => client.redrive(ours),
+      () => moveTasksOf(client).listMoveTasks(shared),
     );
     assert.deepEqual([task?.status, task?.moved, task?.toMove], ["completed", 2, 2]);
     assert.deepEqual(await textsIn(ours, "all"), ["d1", "d3"]);
@@ -118,8 +120,8 @@ export function redriveIntoSlots(slots: readonly string[]): Step {
     await failAll(caller, source);
     const [task] = await inOwnRound(
       caller,
-      () => client.startMoveTask(dead, { destination }),
-      () => client.listMoveTasks(dead),
+      () => moveTasksOf(client).startMoveTask(dead, { destination }),
+      () => moveTasksOf(client).listMoveTasks(dead),
     );
     assert.deepEqual(
       [task?.status, task?.moved, task?.skipped],

@@ -61,7 +61,7 @@ export async function readHistory(caller: Caller, queue: string): Promise<object
   }
   return records
     .map(({ id: _, ...record }) => ({
-      label: `${record.text} ${record.finished?.outcome} ${record.receiveCount}`,
+      label: `${record.text} ${record.finished?.outcome} ${record.attempts}`,
       ...record,
       sentAtMs: record.sentAtMs,
     }))

@@ -185,7 +185,7 @@ export function observeDelivery(caller: Caller, message: Message) {
     text,
     attributes,
     groupId: message.groupId,
-    receiveCount: message.receiveCount,
+    attempt: message.attempt,
     isLastAttempt: message.isLastAttempt,
     lastError: message.lastError,
     deadLetterSource: message.deadLetterSource,
@@ -202,7 +202,6 @@ export function observeDelivery(caller: Caller, message: Message) {
 /** The methods of a message, its opaque values, and the properties that repeat others. */
 type Unobserved =
   | "ack"
-  | "attempt"
   | "extend"
   | "release"
   | "json"

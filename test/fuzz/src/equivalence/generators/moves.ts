@@ -2,6 +2,7 @@
  * Generates the native calls for move tasks. A task runs in the background, so a step waits until it has finished,
  * is blocked by a full queue or waits for its rate limit. The step leaves no task running.
  */
+import { moveTasksOf } from "../../../../../packages/client/src/internal.ts";
 import { type Caller, describeFailure } from "../caller.ts";
 import { callText, type Step, step } from "../step.ts";
 import { DRIFT_MS_MAX, ROUND_MS } from "../timing.ts";
@@ -43,7 +44,7 @@ export const MOVE_GENERATORS = {
       return [
         step(
           callText("listMoveTasks", name),
-          ({ client }) => client.listMoveTasks(name),
+          ({ client }) => moveTasksOf(client).listMoveTasks(name),
           isNotEmpty,
         ),
       ];
@@ -132,13 +133,13 @@ function runTask(move: Move, expected: "completed" | "cancelled"): Step {
       caller,
       async () => {
         await fillContestedSlots(caller, move);
-        return client.startMoveTask(from, options);
+        return moveTasksOf(client).startMoveTask(from, options);
       },
       async ({ taskId }) => ({
         source: await client.describeQueue(from),
         receivable: (await client.peekMessages(from, { state: "next" })).messages.length,
-        cancelled: await client.cancelMoveTask(from, taskId).catch(describeFailure),
-        tasks: await client.listMoveTasks(from),
+        cancelled: await moveTasksOf(client).cancelMoveTask(from, taskId).catch(describeFailure),
+        tasks: await moveTasksOf(client).listMoveTasks(from),
       }),
     );
   };

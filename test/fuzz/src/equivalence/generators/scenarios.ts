@@ -153,12 +153,12 @@ function startCall(queue: string, message: LabelledMessage): Step {
 /** A step that runs a worker until the queue has nothing for it. The last digit of a label decides the outcome. */
 function work(queue: string, next: string | undefined): Step {
   return step(callText("work", queue, { followUpsTo: next }), (caller) => {
-    const handled: { label: string; groupId: string | undefined; receiveCount: number }[] = [];
+    const handled: { label: string; groupId: string | undefined; attempt: number }[] = [];
     const start = async () =>
       caller.queue(queue).work(
-        ({ id, text, attributes, groupId, receiveCount }, context) => {
+        ({ id, text, attributes, groupId, attempt }, context) => {
           const label = caller.identify(queue, id, text, attributes["kqueuey.tick"]);
-          handled.push({ label, groupId, receiveCount });
+          handled.push({ label, groupId, attempt });
           if (label.endsWith("3")) throw new Error("failed");
           if (label.endsWith("5")) throw new Postpone({ delayMs: DURATIONS.delay[0] });
           if (label.endsWith("7")) throw new DeadLetter("invalid");

@@ -2,8 +2,10 @@
  * Generates the scenarios for unique sends. One node could break their rules too, so each step also states its result.
  * A step uses queues of its own, and deletes them again.
  */
+
 import assert from "node:assert/strict";
 import { must } from "@kqueuey/base";
+import { moveTasksOf } from "../../../../../packages/client/src/internal.ts";
 import type { Caller } from "../caller.ts";
 import { callText, type Step } from "../step.ts";
 import { ROUND_MS } from "../timing.ts";
@@ -60,8 +62,8 @@ const REDRIVE = scenario("uniqueRedrive", async (caller) => {
   assert.notEqual(await queue.redrive(messageId).catch(() => "refused"), "redriven");
   const [task] = await inOwnRound(
     caller,
-    () => client.startMoveTask(NAME, { deadLetters: true }),
-    () => client.listMoveTasks(dead),
+    () => client.redrive(NAME),
+    () => moveTasksOf(client).listMoveTasks(dead),
   );
   assert.deepEqual([task?.status, task?.moved, task?.skipped], ["completed", 1, 1]);
   assert.deepEqual(await textsIn(caller, NAME), ["kept", "returns"]);
