@@ -8,7 +8,7 @@ const TEST = "\\.test\\.ts$|/test/|/testing/";
 /** The client's testing entry point runs the real engine. Programs that do not import it load no server code. */
 const CLIENT_TESTING = "^packages/client/src/testing/";
 const STACK_SEAMS =
-  "^packages/stack/(src/cluster/app-process|src/cluster/simulated-threads|test/partial-failures/partial-failures\\.test)\\.ts$";
+  "^packages/stack/(src/cluster/app-process|src/cluster/simulated-threads|test/partial-failures/partial-failures\\.extended\\.test)\\.ts$";
 const NODE_CORE = { dependencyTypes: ["core"] };
 
 /** A rule that lets a package, or one folder of it, import only the named packages. */

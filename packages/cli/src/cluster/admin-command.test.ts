@@ -31,7 +31,7 @@ test.each([
   ["rotate", outcomeUnknown, ["key", "rotate", "shop"], "kqueuey key show shop"],
   ["rotate", gatewayTimeout, ["key", "rotate", "shop"], "within a minute"],
   ["create", loseResponse, ["key", "create", "shop", "--allow", "all"], "kqueuey key show shop"],
-  ["secure", loseResponse, ["cluster", "secure"], "accessKeysFile"],
+  ["secure", loseResponse, ["cluster", "secure"], "KQUEUEY_ACCESS_KEY=admin:"],
 ])("%s is not retried after a lost response, and prints recovery advice", async (...row) => {
   const [, handler, words, advice] = row;
   const { code, err, requests } = await run(handler, ...words);
@@ -47,7 +47,7 @@ test("cluster secure prints the administrator's key when the response is lost or
   const node = await startAdminNode((request, response) => {
     request.setEncoding("utf8").on("data", (body: string) => {
       const { id, secret } = JSON.parse(body);
-      shown.push(`KQUEUEY_ACCESS_KEY=${id}:${secret}.`);
+      shown.push(`KQUEUEY_ACCESS_KEY=${id}:${secret}\n`);
       ends.shift()?.() ?? response.destroy();
     });
   });

@@ -8,8 +8,8 @@
  * An empty node matches every lineage, and gets its own with the data that it receives.
  *
  * Nodes that were never restored also compare the cluster's identity, because a node that has lost its directory may
- * found a second cluster of the same name. A node that reports no identity, because it does not know one yet, matches every
- * identity. A restore replaces the identity while the cluster runs, so restored nodes compare only their lineage.
+ * found a second cluster of the same name. A node that reports no identity, because it does not know one yet, matches
+ * every identity. A restore replaces the identity while the cluster runs, so restored nodes compare only their lineage.
  */
 import type { NodeId } from "@kqueuey/base";
 import type { QueueMachine } from "@kqueuey/queue";
