@@ -60,8 +60,8 @@ export const STACK_BUGS: readonly StackBug[] = [
   }),
   bug("fatal-job-is-acknowledged", "ends-once", {
     file: "client/src/worker/handler-runner.ts",
-    find: 'if (method === "final") {',
-    replace: "if (false) {",
+    find: "settlements.deadLetter(message, finalReason(reason));",
+    replace: "settlements.tombstone(message, running.abortReason === undefined);",
     tuning: { features: ["history", "failures"] },
   }),
   bug("early-return-is-acknowledged", "ends-once", {
@@ -292,7 +292,7 @@ export const STACK_BUGS: readonly StackBug[] = [
   }),
   bug("suspects-run-together", "poison-jobs", {
     file: "client/src/worker/job-starter.ts",
-    find: "return takeTurn(message, turn, deps);",
+    find: "return turn === undefined ? 0 : takeTurn(message, turn, deps);",
     replace: "return 0;",
     tuning: incident("poisonJob", 50, 3),
   }),
