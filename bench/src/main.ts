@@ -43,7 +43,6 @@ process.once("exit", printReport);
 for (const selection of options.selections) {
   await measure({ ...selection, systems: await installed(selection.systems) });
 }
-if (options.docs) publish(resultsFile);
 process.exit();
 
 async function installed(systems: readonly System[]): Promise<System[]> {

@@ -29,7 +29,6 @@ export interface Options extends Pick<Settings, "scalePercent" | "cgroup"> {
   readonly runs: number;
   readonly quick: boolean;
   readonly json: string | undefined;
-  readonly docs: boolean;
   readonly publish: readonly string[] | undefined;
   readonly profile: string | undefined;
 }
@@ -89,22 +88,12 @@ const FLAGS = {
   json: TEXT,
   publish: TEXT,
   profile: TEXT,
-  // The help does not list the remaining flags, which keep the commands of earlier releases working.
-  rows: TEXT,
-  pairs: TEXT,
-  trials: TEXT,
-  systems: TEXT,
-  faults: TEXT,
-  docs: SWITCH,
-  "no-sweep": SWITCH,
 } as const;
 
 /** Reads the flags. For `--help` or an invalid flag, it prints a message and exits. */
 export function readOptions(): Options {
   const { values: flags } = readFlags(HELP, { options: FLAGS });
-  const { quick = false, docs = false, seconds, "warm-up": warmUp } = flags;
-  const samples = flags.samples ?? flags.pairs ?? flags.trials;
-  const named = flags.workloads ?? flags.rows;
+  const { quick = false, workloads: named, samples, seconds, "warm-up": warmUp } = flags;
   const defaults = flags.cases === undefined ? DEFAULT_WORKLOADS : CASE_WORKLOADS;
   const workloads =
     flags.full && named === undefined
@@ -113,9 +102,9 @@ export function readOptions(): Options {
   const versions =
     flags.baseline === undefined ? [kqueuey] : [baselineAt(builtCheckout(flags.baseline)), kqueuey];
   return {
-    selections: selectCases(workloads, flags.cases ?? flags.faults).map(({ workload, cases }) => ({
+    selections: selectCases(workloads, flags.cases).map(({ workload, cases }) => ({
       workload,
-      systems: [...versions, ...selectPeers(workload, flags.peers ?? flags.systems)],
+      systems: [...versions, ...selectPeers(workload, flags.peers)],
       cases,
     })),
     timing: {
@@ -129,7 +118,6 @@ export function readOptions(): Options {
     cgroup: flags.cgroup,
     quick,
     json: flags.json,
-    docs,
     publish: flags.publish?.split(","),
     profile: flags.profile,
   };
@@ -181,12 +169,11 @@ function selectCases(
     .filter(({ workload, cases }) => workload.cases === undefined || cases.length > 0);
 }
 
-type Named = Pick<Workload, "name" | "aliases">;
+type Named = Pick<Workload, "name">;
 
-/** Returns the items that a comma-separated list names, by name or alias and in upper or lower case. */
+/** Returns the items that a comma-separated list names, in upper or lower case. */
 function selectByName<T extends Named>(flag: string, list: string, all: readonly T[]): T[] {
-  const matches = ({ name, aliases = [] }: Named, wanted: string): boolean =>
-    [name, ...aliases].includes(wanted.toLowerCase());
+  const matches = ({ name }: Named, wanted: string): boolean => name === wanted.toLowerCase();
   const names = list.split(",");
   const unknown = names.find((name) => !all.some((item) => matches(item, name)));
   if (unknown !== undefined)

@@ -4,8 +4,6 @@ import type { Run, Timing } from "./run.ts";
 /** A workload produces one table of the report. */
 export interface Workload {
   readonly name: string;
-  /** Other names that `--workloads` accepts, and that the help does not list. */
-  readonly aliases?: readonly string[];
   readonly title: string;
   /** The names of the systems that are compared with KQueuey. */
   readonly peers: readonly string[];

@@ -33,7 +33,6 @@ export const WORKLOADS: readonly Workload[] = [
   },
   {
     name: "single-messages",
-    aliases: ["w3"],
     title: "64 callers, one message per call, 128 B",
     peers: QUEUE_PEERS,
     metrics: { ...THROUGHPUT, ...TOTAL_MEMORY },
@@ -50,7 +49,6 @@ export const WORKLOADS: readonly Workload[] = [
   },
   {
     name: "batches",
-    aliases: ["w1"],
     title: "batched throughput, 128 B",
     peers: ["kafka"],
     metrics: { ...THROUGHPUT, ...TOTAL_MEMORY },
@@ -59,7 +57,6 @@ export const WORKLOADS: readonly Workload[] = [
   },
   {
     name: "sqs",
-    aliases: ["w7", "sqs-signed", "elasticmq"],
     title: "64 callers, one message per SQS call, 128 B",
     peers: ["elasticmq"],
     metrics: { perSecond: "Throughput, calls/s", failedCalls: "Failed calls", ...TOTAL_MEMORY },
@@ -86,7 +83,6 @@ export const WORKLOADS: readonly Workload[] = [
   },
   {
     name: "failover",
-    aliases: ["w4"],
     title: "pauses after a fault of the leader, 128 B",
     peers: ["kqueuey-edges", "nats", "rabbitmq"],
     cases: FAULTS,
@@ -153,7 +149,6 @@ export const WORKLOADS: readonly Workload[] = [
   },
   {
     name: "restart",
-    aliases: ["restart-reads"],
     title: "a restart after a crash of all nodes, 128 B",
     peers: [],
     metrics: {

@@ -33,15 +33,13 @@ const { values } = readFlags(HELP, {
     faults: { type: "string", default: String(DEFAULT_FAULTS) },
     replay: { type: "string" },
     "shrink-minutes": { type: "string", default: "10" },
-    // Deprecated alias of --faults.
-    strikes: { type: "string" },
   },
 });
 const first =
   values.seed === undefined
     ? Math.floor(Math.random() * 1_000_000_000)
     : integerFlag("seed", values.seed);
-const faults = integerFlag("faults", values.strikes ?? values.faults);
+const faults = integerFlag("faults", values.faults);
 const minutes =
   values.minutes === undefined
     ? Number.POSITIVE_INFINITY
