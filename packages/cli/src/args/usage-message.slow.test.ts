@@ -29,6 +29,12 @@ describe("usage messages", () => {
     ["-m 0 poll q", "--max 0: it must be a whole number from 1 to 1000."],
     ["completion csh", "shell 'csh': allowed choices are bash, zsh, fish."],
     ["message retry q 0b5d50be", "unknown command 'retry'"],
+    ["queue redrive q", "unknown command 'redrive'"],
+    ["queue create q --maximum-receives 3", "unknown option '--maximum-receives'"],
+    ["queue set q --max-in-flight 3", "unknown option '--max-in-flight'"],
+    ["queue set q --noisy-percent 3", "unknown option '--noisy-percent'"],
+    ["queue set q --retry-max-delay 3s", "unknown option '--retry-max-delay'"],
+    ["cluster lost --give-up", "unknown option '--give-up'"],
     ["send q hi --dedup-id k", "unknown option '--dedup-id'"],
     ["message peek q --state ready", "--state ready: allowed choices are next, available,"],
   ])("`%s` exits with 2 and explains the mistake", async (line, expected) => {

@@ -34,7 +34,7 @@ export interface ReceiptOperation {
   readonly usesRetryPolicy?: boolean | undefined;
   /** For a hold: how long the message's group is suspended. */
   readonly holdGroupMs?: number | undefined;
-  /** For a postponement: the size of the largest batch that the message may join. Earlier nodes ignore it. */
+  /** For a postponement: the size of the largest batch that the message may join. */
   readonly batchCap?: number | undefined;
   /** For an extension: the handler's latest progress. */
   readonly progress?: string | undefined;

@@ -32,7 +32,7 @@ export type RulesOf<Options> = { readonly [Name in keyof Required<Options>]: Rul
 export const checkedLater: Rule = () => undefined;
 
 /** The calls with options of their own whose only required argument can come from `Array.prototype.map`. */
-const MAPPED_CALLS = new Set(["queue", "createQueue", "sendBatch", "startMoveTask"]);
+const MAPPED_CALLS = new Set(["queue", "createQueue", "sendBatch"]);
 /** The calls whose options are where other job libraries expect the job's data. */
 const SENDING_CALLS = new Set(["send", "publish", "call"]);
 const SHOWN_LENGTH_MAX = 60;

@@ -221,7 +221,7 @@ export interface HotReceiveResponse {
   readonly requiresClaims?: boolean | undefined;
   /** Those of `lastAttempts` whose previous two attempts ended in a crash. */
   readonly suspects?: Uint32Array | undefined;
-  /** The indexes of all messages whose previous two attempts ended in a crash. Release 1.2.0 does not send them. */
+  /** The indexes of all messages whose previous two attempts ended in a crash. */
   readonly crashedTwice?: Uint32Array | undefined;
   /** True if the queue's visibility timeout is below `SPREAD_LEASE_MS_MIN`. */
   readonly hasShortLeases?: boolean | undefined;

@@ -47,7 +47,7 @@ const HAS_REPLACED = 4;
 const OUTCOME = 1;
 const GRANTED = 2;
 // The tag 3 belonged to a reply of release 0.6.0, and must not be reused.
-/** A code and a message. A reason may follow if the receiver has the feature `failure-reasons`. */
+/** A code and a message. A reason may follow. */
 const FAILED = 6;
 /** An inspection result for or from a peer without the feature `named-fields`. */
 const INSPECTED_POSITIONAL = 9;
