@@ -33,9 +33,8 @@ function describePermission(permission: ExpectedPermission): string {
   return DESCRIPTIONS[permission] ?? permission.split(" ").map(format).join(" ");
 }
 
-/** Returns the name of a method in the API. The table of methods has one of them under its deprecated name. */
+/** Returns the name of a method in the API. */
 function callName(method: string): string {
-  if (method === "listQueueFigures") return "ListQueueStats";
   return method.charAt(0).toUpperCase() + method.slice(1);
 }
 

@@ -15,7 +15,6 @@ type Descriptors = typeof QueueService.method &
   typeof TopicService.method &
   typeof InspectService.method & {
     readonly clusterStatus: typeof ClusterService.method.status;
-    readonly listQueueFigures: typeof InspectService.method.listQueueStats;
   };
 
 /** The methods on the hot path, for which each transport has hand-written code. */
@@ -34,7 +33,7 @@ export type RpcRequestInit<M extends MethodName> = MessageInitShape<RpcSchema<M,
 /** The initializer of a method's response. */
 export type RpcResponseInit<M extends MethodName> = MessageInitShape<RpcSchema<M, "output">>;
 
-const { listQueueStats, watchQueueStats: _streaming, ...inspection } = InspectService.method;
+const { watchQueueStats: _streaming, ...inspection } = InspectService.method;
 
 /** The generated descriptor of each method. It has exactly the keys of `METHOD`. */
 export const RPC: { readonly [M in MethodName]: Descriptors[M] } = {
@@ -43,5 +42,4 @@ export const RPC: { readonly [M in MethodName]: Descriptors[M] } = {
   ...TopicService.method,
   ...inspection,
   clusterStatus: ClusterService.method.status,
-  listQueueFigures: listQueueStats,
 };

@@ -84,8 +84,7 @@ export const METHOD = {
   clusterStatus: 32,
   peekMessages: 40,
   explainMessage: 41,
-  /** ListQueueStats. The method keeps its first name here, because the client's `TestRequest` exposes it. */
-  listQueueFigures: 42,
+  listQueueStats: 42,
   getQueueHistory: 43,
   listMessageGroups: 44,
   findMessages: 45,

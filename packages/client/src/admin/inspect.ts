@@ -175,7 +175,7 @@ export class Inspector {
     const { search = "", sort = "name", descending = false, offset = 0, limit = 0 } = options;
     const queues = (options.queues ?? []).map(checkQueueName);
     const response = await this.#admin.exchange(
-      "listQueueFigures",
+      "listQueueStats",
       {
         search,
         queues,

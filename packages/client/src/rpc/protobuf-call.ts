@@ -32,7 +32,7 @@ const METHODS: Readonly<Record<ProtobufMethod, Pick<Call<unknown>, "mutates">>> 
   clusterStatus: { mutates: false },
   peekMessages: { mutates: false },
   explainMessage: { mutates: false },
-  listQueueFigures: { mutates: false },
+  listQueueStats: { mutates: false },
   getQueueHistory: { mutates: false },
   listMessageGroups: { mutates: false },
   findMessages: { mutates: false },

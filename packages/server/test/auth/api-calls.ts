@@ -183,10 +183,10 @@ async function callHttp(
 
 /** The streaming methods, each with the unary method whose results it streams. */
 export const WATCHED: {
-  readonly watchQueueStats: "listQueueFigures";
+  readonly watchQueueStats: "listQueueStats";
   readonly watchStatus: "clusterStatus";
 } = {
-  watchQueueStats: "listQueueFigures",
+  watchQueueStats: "listQueueStats",
   watchStatus: "clusterStatus",
 };
 

@@ -88,7 +88,7 @@ export const NATIVE: Readonly<Record<MethodName, Row>> = {
   explainMessage: ["explainMessage", { queue, messageId: "x" }],
   listClusterWorkers: ["listClusterWorkers", {}],
   findMessages: ["findMessages", { text: "x" }],
-  listQueueFigures: ["listQueueStats", {}],
+  listQueueStats: ["listQueueStats", {}],
   getQueueHistory: ["getQueueHistory", { queue }],
   cancelMessage: ["cancelMessage", { queue, messageId: "x" }, "send or receive"],
   rescheduleMessage: ["rescheduleMessage", { queue, messageId: "x", delayMs: 1_000 }],

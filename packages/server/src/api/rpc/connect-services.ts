@@ -115,7 +115,7 @@ export function registerServices(
   registerMessageMethods(router, broker, run);
   bindHandlers(unary);
   watch(ClusterService.method.watchStatus, HANDLERS.clusterStatus);
-  watch(InspectService.method.watchQueueStats, HANDLERS.listQueueFigures);
+  watch(InspectService.method.watchQueueStats, HANDLERS.listQueueStats);
   registerMore?.(router, run);
 }
 

@@ -40,7 +40,7 @@ const STATS_LIMIT_DEFAULT = 100;
 
 /** The handlers of InspectService. */
 export const INSPECTION_HANDLERS: Handlers<
-  Exclude<keyof typeof InspectService.method, "findMessages"> | "listQueueFigures"
+  Exclude<keyof typeof InspectService.method, "findMessages">
 > = {
   async peekMessages(broker, caller, request) {
     const context = contextFor(caller, request.queue, "");
@@ -76,7 +76,7 @@ export const INSPECTION_HANDLERS: Handlers<
       history: explanation.history && toCoverage(explanation.history),
     };
   },
-  async listQueueFigures(broker, caller, request) {
+  async listQueueStats(broker, caller, request) {
     const { search, descending, offset, omitManaged } = request;
     const sort = request.sort === "" ? "name" : request.sort;
     const limit = request.limit === 0 ? STATS_LIMIT_DEFAULT : request.limit;
