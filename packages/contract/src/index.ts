@@ -132,6 +132,7 @@ export type { Limits, Range } from "./limits.ts";
 export {
   describeOutOfRange,
   isWithin,
+  LONG_MS,
   RELAXED_LIMITS,
   REQUEST_ID_BYTES,
   REQUEST_ID_WINDOW_MS,

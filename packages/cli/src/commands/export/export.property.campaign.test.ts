@@ -31,7 +31,7 @@ const attributes = fc.record(
   {
     visibilityTimeoutMs: between(0, 43_200_000),
     delayMs: between(0, 900_000),
-    retentionMs: between(60_000, 4_294_967_295),
+    retentionMs: between(60_000, 4_294_967_294),
     maximumMessageBytes: between(1_024, 1_048_576),
     receiveWaitMs: between(0, 20_000),
     fairness: fc.record({ inFlightMin: between(1, 29), inFlightPercent: between(1, 100) }),

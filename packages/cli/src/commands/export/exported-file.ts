@@ -5,7 +5,7 @@
  * so one that the file cannot express completely is left out completely. Everything that is left out is named.
  */
 import type { Schedule, Subscription, TopicSummary } from "@kqueuey/client";
-import { errorMessage, FIFO_DEFAULTS, ownerOfManagedQueue } from "@kqueuey/contract";
+import { errorMessage, FIFO_DEFAULTS, LONG_MS, ownerOfManagedQueue } from "@kqueuey/contract";
 import { findZoneAmbiguity, readDeclarations } from "@kqueuey/server";
 import { type Inventory, indexSubscriptions, type StoredQueue } from "../apply/inventory.ts";
 import { subjectOf } from "../apply/step.ts";
@@ -67,11 +67,16 @@ function exportQueue(draft: Draft, queue: StoredQueue): Mapping {
     draft.omitted.push(
       `the dead-letter queue and the attempts of queue ${name}, because ${problem}`,
     );
+  // A node reports this value for every longer period, and a node of 1.3.0 also for a retention that is off.
+  const isRetentionUnknown = attributes.retentionMs === LONG_MS;
+  if (isRetentionUnknown)
+    draft.omitted.push(`the retention of queue ${name}, because it is off or at least 49.7 days`);
   const schedules = Object.fromEntries(
     queue.schedules.map((each) => [each.name, exportSchedule(draft, queue, each)]),
   );
   return {
     ...queueSettings(name, attributes),
+    ...(isRetentionUnknown && { retention: undefined }),
     ...(problem !== undefined && { deadLetter: undefined, attempts: undefined }),
     schedules: unlessEmpty(schedules),
   };
