@@ -412,6 +412,14 @@ describe("printing the configuration", () => {
     expect(load({ file: text }).config).toEqual(loaded.config);
   });
 
+  it("the printed configuration hides the join token", () => {
+    const text = printConfig(
+      load({ flags: { join: "http://127.0.0.1:7101", token: "kqj_secret" } }),
+    );
+    expect(text).toContain("# token: (hidden)  # flag");
+    expect(text).not.toContain("kqj_secret");
+  });
+
   it.each(["1", "0x10", "true", "null", "1e3", "007", "2026-11-24"])(
     "the directory name %s is printed so that it loads back as a string",
     (directory) => {

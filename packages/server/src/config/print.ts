@@ -29,10 +29,15 @@ function isAddress(value: ServerConfig[ConfigKey]): value is Address {
   return typeof value === "object" && "port" in value;
 }
 
-/** The effective configuration as YAML that `--config` accepts, with where each value came from. */
+/**
+ * The effective configuration as YAML that `--config` accepts, with where each value came from. The join token is left
+ * out, because people paste this text into reports.
+ */
 export function printConfig(loaded: LoadedConfig): string {
   const lines = CONFIG_FIELDS.map((field) => {
     const value = formatConfigValue(loaded.config, field.key);
+    if (field.key === "token" && value !== "")
+      return `# token: (hidden)  # ${loaded.origins.token}`;
     const isText = !["number", "boolean"].includes(typeof loaded.config[field.key]);
     const shown = isText ? quoted(value) : value;
     const assignment = value === "" ? `# ${field.key}:` : `${field.key}: ${shown}`;
