@@ -1,5 +1,6 @@
 /** Public API of the server package: configuration, logging, backups, and starting a node (used by `kqueuey serve`). */
 
+export { LEVEL_MAX } from "@kqueuey/queue";
 export { describeFault, type Salvage, type VerifiedQueue } from "@kqueuey/replica";
 export { sqsContentOf } from "./api/sqs/protocol/message-content.ts";
 export { attributesDigest, isBinary } from "./api/sqs/protocol/message-digest.ts";

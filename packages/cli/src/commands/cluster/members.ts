@@ -5,6 +5,7 @@
 
 import type { ClusterMember, ClusterMembers } from "@kqueuey/client";
 import { errorMessage } from "@kqueuey/contract";
+import { LEVEL_MAX } from "@kqueuey/server";
 import type { Command } from "commander";
 import { Option } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
@@ -152,6 +153,8 @@ export function addClusterTransfer(parent: Command, context: CliContext): void {
   );
 }
 
+const UNFINISHED_UPGRADE = `Level ${LEVEL_MAX} needs this release on every node, and at least one node runs an earlier one.\n`;
+
 /** Registers `kqueuey cluster upgrade`. */
 export function addClusterUpgrade(parent: Command, context: CliContext): void {
   const command = parent
@@ -170,7 +173,8 @@ export function addClusterUpgrade(parent: Command, context: CliContext): void {
         checkDefaultRetention(client, context.signal),
       ).catch(() => []);
       const advice = notes.map(({ what, next }) => `${what}\n  ${next}\n`).join("");
-      const text = `the cluster is at feature level ${level}\n${advice}`;
+      const unfinished = level < LEVEL_MAX ? UNFINISHED_UPGRADE : "";
+      const text = `the cluster is at feature level ${level}\n${unfinished}${advice}`;
       const unchanged = before?.level === level && text;
       printChange(context, options, { json: { level }, text, unchanged });
     },
