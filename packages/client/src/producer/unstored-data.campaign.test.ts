@@ -25,6 +25,7 @@ test("a send refuses every property that it would not store, and shows how to st
       `the properties recipient, subject of a message ${advice} { data: { recipient } }`,
     ],
     [() => mails.send(js({ body: "x", delay: 5 })), "did you mean delayMs?"],
+    [() => mails.send(js({ body: "x", deduplicationId: "k" })), "to deduplicate messages, set key"],
     [() => mails.send(js({ body: "x", receiptHandle: "r" })), "the property receiptHandle"],
     [
       () => mails.send("welcome", js({ userId: 7 })),

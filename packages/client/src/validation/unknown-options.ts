@@ -79,6 +79,7 @@ function unknownNames(given: object, known: object): string[] {
 
 function suggestionFor(name: string, known: object): string | undefined {
   if (name === "attempts") return "set the queue attribute attempts instead";
+  if (name === "deduplicationId" && "key" in known) return "to deduplicate messages, set key";
   const similar = Object.keys(known).find((other) => isSimilar(name, other));
   return similar && `did you mean ${similar}?`;
 }

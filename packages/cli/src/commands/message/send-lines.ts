@@ -83,7 +83,7 @@ export async function sendLines(context: CliContext, call: LinesCall): Promise<v
     },
     text: `${done} ${formatMessages(sent - duplicates)}${dropped}${unrouted}\n`,
   });
-  if (reader.index === 0) {
+  if (reader.index === 0 && failures.length === 0) {
     const what = reader.line === 0 ? "was empty" : `had no lines to ${call.verb}`;
     context.err(`kqueuey: standard input ${what}\n`);
   }

@@ -30,8 +30,8 @@ export function addSend(parent: Command, context: CliContext): void {
     .summary("send a message, a file, or one message per line of standard input")
     .description(
       "Sends the argument, the contents of a file, or each line of standard input. Empty lines are " +
-        "skipped, and bytes that are not UTF-8 are sent unchanged. When the command returns, a quorum " +
-        "has written the messages to disk.",
+        "skipped. Lines in UTF-16 with a byte-order mark are converted to UTF-8, and other bytes are " +
+        "sent unchanged. When the command returns, a quorum has written the messages to disk.",
     )
     .argument("<queue>", "queue name");
   addInputOptions(command, "send")
