@@ -281,6 +281,31 @@ test("in an outage, each send fails within the client's timeout, however many ar
   expect(ended).toEqual(["a", "b", "c"]);
 });
 
+test("a send with its own timeout says that no node can be reached, also while it is queued", async () => {
+  const { cluster, queue } = await start({ batch: { maxMessages: 1, maxInFlight: 1 } });
+  for (const node of cluster.nodes) node.crash();
+  await cluster.advance(100);
+  const errors = [600, 300].map((timeoutMs) => queue.send("a", { timeoutMs }).catch(String));
+  await cluster.advance(1_000);
+  for (const error of errors)
+    expect(await error).toContain("no node of the cluster can be reached");
+});
+
+test("a send with its own timeout names the error of its last attempt, but not one that has ended", async () => {
+  const { cluster, queue, rules } = await start();
+  const send = async (verdict: Verdict): Promise<unknown> => {
+    rules.verdict = () => verdict;
+    const outcome = queue.send("a", { timeoutMs: 300 }).catch(String);
+    await cluster.advance(1_000);
+    return outcome;
+  };
+  expect(await send(new KQueueyError("STORAGE_FULL", "the disk is full"))).toContain(
+    "disk is full",
+  );
+  await send("answer");
+  expect(await send("ignore")).toMatch(/no response within 300 ms$/);
+});
+
 test("close() waits until the other messages are resent after a FIFO queue rejected one message of a batch", async () => {
   const { cluster, client, rules } = await start();
   await client.createQueue("q.fifo");

@@ -92,6 +92,8 @@ export class Sender {
   readonly #readPartitions: SenderDeps["readPartitions"];
   #hasWarned = false;
   #isDescribing = false;
+  /** The error of the last attempt, unless a response has arrived since. */
+  #lastFailure: KQueueyError | undefined;
 
   constructor(name: string, { rpc, ids, kind, readPartitions }: SenderDeps, config: BatcherConfig) {
     this.#readPartitions = readPartitions;
@@ -114,7 +116,7 @@ export class Sender {
     let entry: SendEntry | undefined;
     return withDeadline<Sent>(
       this.#rpc.timers,
-      options,
+      options.timeoutMs === undefined ? options : { ...options, waitReason: this.#waitReason },
       (resolve, reject) => {
         const message = toOutgoingMessage(input, this.#traits);
         const { timers, timeoutMs } = this.#rpc;
@@ -325,7 +327,7 @@ export class Sender {
     const leftMs = timeLeft(others, timers.nowMs());
     if (others.length === 0 || leftMs >= batchMs) return noop;
     return timers.schedule(leftMs, () => {
-      for (const entry of others) entry.reject(timeoutError(timeoutMs));
+      for (const entry of others) entry.reject(timeoutError(timeoutMs, this.#waitReason()));
     });
   }
 
@@ -339,7 +341,7 @@ export class Sender {
       for (const entry of this.#lanes.waiting.concat(...this.#held)) {
         if (entry.hasOwnTimeout || entry.isAbandoned || entry.endsMs > nowMs) continue;
         entry.isAbandoned = true;
-        entry.reject(timeoutError(timeoutMs));
+        entry.reject(timeoutError(timeoutMs, this.#waitReason()));
       }
       end = timers.schedule(TIMEOUT_CHECK_MS, expireQueued);
     };
@@ -385,18 +387,30 @@ export class Sender {
         mutates: true,
         isLongPoll: false,
         write: (writer) => writeSendRequest(writer, head, messages),
-        attemptFailed: this.#checkPartitions,
-        read: (bytes, start) => this.#reportWarning(decodeFullSendResponse(bytes, start)),
+        attemptFailed: this.#attemptFailed,
+        read: (bytes, start) => {
+          this.#lastFailure = undefined;
+          return this.#reportWarning(decodeFullSendResponse(bytes, start));
+        },
       },
       options,
     );
   }
 
+  readonly #attemptFailed = (error: KQueueyError): void => {
+    this.#lastFailure = error;
+    this.#checkPartitions(error);
+  };
+
+  /** Explains the timeout of a send that ends before its batch does, and so never gets the batch's error. */
+  readonly #waitReason = (): KQueueyError | undefined =>
+    this.#rpc.outageError() ?? this.#lastFailure;
+
   /**
    * Looks up the number of partitions when one of them is unavailable. Only the response to a forwarded call states
    * that number, and a sender whose batches all span the unavailable partition would never get one.
    */
-  readonly #checkPartitions = (error: KQueueyError): void => {
+  #checkPartitions(error: KQueueyError): void {
     if (this.#isDescribing || !hasReason(error, "partition-unavailable")) return;
     this.#isDescribing = true;
     void this.#readPartitions()
@@ -404,7 +418,7 @@ export class Sender {
       .finally(() => {
         this.#isDescribing = false;
       });
-  };
+  }
 
   /** Emits the server's first warning about these messages as a process warning. */
   #reportWarning(response: HotSendResponse): HotSendResponse {

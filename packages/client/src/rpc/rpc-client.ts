@@ -97,6 +97,11 @@ export class RpcClient {
     return this.#pool.knowsSeveralNodes;
   }
 
+  /** Returns the reason why no node can be reached, or undefined while one is connected. */
+  outageError(): KQueueyError | undefined {
+    return this.#pool.isConnected ? undefined : this.#pool.unreachableError();
+  }
+
   /** Returns the queue's number of partitions, which is 1 until a response has stated it. */
   partitionCountOf(queue: string): number {
     return this.#pool.partitionCountOf(queue);

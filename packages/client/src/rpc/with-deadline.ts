@@ -5,12 +5,19 @@ import type { CallOptions } from "../api/types.ts";
 import { whenAborted } from "../async/abort-listeners.ts";
 import { cancelled } from "./call.ts";
 
-/** Creates the error for a batched operation that timed out. */
-export function timeoutError(timeoutMs: number): KQueueyError {
+/** A caller's signal and timeout. */
+interface DeadlineOptions extends CallOptions {
+  /** Returns the error that delays the operation, if one is known. */
+  readonly waitReason?: () => KQueueyError | undefined;
+}
+
+/** Creates the error for a batched operation that timed out. Many callers log only the message, so it has the cause. */
+export function timeoutError(timeoutMs: number, cause?: KQueueyError): KQueueyError {
   const details = { timeoutMs, mayHaveHappened: true };
-  return new KQueueyError("DEADLINE_EXCEEDED", `timed out: no response within ${timeoutMs} ms`, {
-    details,
-  });
+  const text = `timed out: no response within ${timeoutMs} ms`;
+  return cause === undefined
+    ? new KQueueyError("DEADLINE_EXCEEDED", text, { details })
+    : new KQueueyError("DEADLINE_EXCEEDED", `${text}; ${cause.message}`, { details, cause });
 }
 
 /**
@@ -28,7 +35,7 @@ export function timeLeft(entries: readonly { readonly endsMs: number }[], nowMs:
  */
 export function withDeadline<T>(
   timers: Timers,
-  options: CallOptions,
+  options: DeadlineOptions,
   start: (resolve: (value: T) => void, reject: (error: unknown) => void) => void,
   onAbandon?: () => void,
 ): Promise<T> {
@@ -51,7 +58,7 @@ export function withDeadline<T>(
       timeoutMs === undefined
         ? undefined
         : timers.schedule(timeoutMs, () => {
-            abandon(timeoutError(timeoutMs));
+            abandon(timeoutError(timeoutMs, options.waitReason?.()));
           });
     const cleanUp = (): void => {
       cancelTimer?.();
