@@ -1,9 +1,10 @@
 /** Tests which folders the compile cache accepts, and the limit of its size. */
 import fs from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { CACHE_FILES_MAX, prepareCacheFolder } from "./compile-cache.ts";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { CACHE_FILES_MAX, CACHE_FREE_BYTES_MIN, prepareCacheFolder } from "./compile-cache.ts";
 
 const uid = process.geteuid?.() ?? 0;
 
@@ -55,6 +56,20 @@ describe("the folder of the compile cache", () => {
     expect(prepareCacheFolder("cache", uid)).toBeUndefined();
     fs.writeFileSync(base, "");
     expect(prepareCacheFolder(base, uid)).toBeUndefined();
+  });
+
+  test("on a nearly full disk, the cache is not used and no folder is created", () => {
+    const space = { ...fs.statfsSync(home), bsize: 1, bavail: CACHE_FREE_BYTES_MIN - 1 };
+    const statfs = vi.spyOn(fs, "statfsSync").mockReturnValue(space);
+    syncBuiltinESMExports();
+    onTestFinished(() => {
+      statfs.mockRestore();
+      syncBuiltinESMExports();
+    });
+    expect(prepareCacheFolder(base, uid)).toBeUndefined();
+    expect(fs.readdirSync(home)).toEqual([]);
+    space.bavail += 1;
+    expect(prepareCacheFolder(base, uid)).toBe(folder);
   });
 
   test("a cache is kept up to its limit, and emptied beyond it", () => {

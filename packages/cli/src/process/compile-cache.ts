@@ -4,13 +4,23 @@
  * Node runs the cached code, so nobody but this user and root may be able to change it. That rules out Node's default
  * folder, which is in the shared temporary directory. The cache is optional: on any error the program runs without it.
  */
-import { lstatSync, mkdirSync, readdirSync, realpathSync, rmSync } from "node:fs";
+import {
+  existsSync,
+  lstatSync,
+  mkdirSync,
+  readdirSync,
+  realpathSync,
+  rmSync,
+  statfsSync,
+} from "node:fs";
 import nodeModule from "node:module";
 import { homedir } from "node:os";
 import { dirname, isAbsolute, join } from "node:path";
 
 /** Each release and each version of Node adds about 100 files and 2 MB. A cache with more files is emptied. */
 export const CACHE_FILES_MAX = 1_000;
+/** A node's home may be its data directory, where the last free space is reserved for starting and for draining. */
+export const CACHE_FREE_BYTES_MIN: number = 256 * 1_048_576;
 const WRITABLE_BY_OTHERS = 0o022;
 const OPEN_TO_OTHERS = 0o077;
 /** In a folder with this bit, such as /tmp, only the owner of an entry can rename or delete it. */
@@ -42,7 +52,9 @@ export function prepareCacheFolder(cacheHome: string | undefined, uid: number): 
   try {
     const base = cacheHome || join(homedir(), ".cache");
     if (!isAbsolute(base)) return undefined;
-    const folder = ownFolder(join(base, "kqueuey", "compiled"), uid);
+    const path = join(base, "kqueuey", "compiled");
+    if (freeBytesFor(path) < CACHE_FREE_BYTES_MIN) return undefined;
+    const folder = ownFolder(path, uid);
     // The umask decides who may write the entries that Node creates, so nobody else may enter the folder.
     if ((lstatSync(folder).mode & OPEN_TO_OTHERS) !== 0) return undefined;
     if (readdirSync(folder, { recursive: true }).length > CACHE_FILES_MAX)
@@ -51,6 +63,13 @@ export function prepareCacheFolder(cacheHome: string | undefined, uid: number): 
   } catch {
     return undefined;
   }
+}
+
+/** Returns the free space of the file system that holds the path, or that would hold it. */
+function freeBytesFor(path: string): number {
+  if (!existsSync(path) && path !== dirname(path)) return freeBytesFor(dirname(path));
+  const { bavail, bsize } = statfsSync(path);
+  return bavail * bsize;
 }
 
 /** Returns the real path of a folder that only `uid` can write, and creates it within another such folder if necessary. */
