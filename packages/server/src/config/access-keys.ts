@@ -17,6 +17,7 @@ import {
 } from "@kqueuey/contract";
 import { type ErrorCode, parseDocument } from "yaml";
 import type { Parsed } from "./parse.ts";
+import { describeReadFailure } from "./read-failure.ts";
 import { checkRights } from "./rights-syntax.ts";
 
 /** An access key defined in the file. */
@@ -136,7 +137,7 @@ export function readAccessKeys(
   try {
     text = readFile(path);
   } catch (error) {
-    const why = errorMessage(error);
+    const why = describeReadFailure(path, error);
     throw new KQueueyError("CONFIG_INVALID", `accessKeysFile ${path} could not be read: ${why}`);
   }
   const parsed = parseAccessKeys(text);

@@ -359,6 +359,11 @@ describe("invalid configurations", () => {
       "accessKeysFile none.yaml could not be read",
     ],
     [
+      "a relative keys file that is not in the working directory",
+      { auth: "all", accessKeysFile: "./none.yaml" },
+      `a relative path starts at the working directory, ${process.cwd()}`,
+    ],
+    [
       "an unknown auth mode",
       { auth: "keys" },
       "must be all (every API requires an access key) or off",

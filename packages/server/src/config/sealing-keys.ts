@@ -1,6 +1,7 @@
 /** Reads the operator's encryption keys (`sealingKeyFile`), which encrypt the secrets of access keys at rest. */
 import { readFileSync } from "node:fs";
 import { decodeText, errorMessage, KQueueyError } from "@kqueuey/contract";
+import { describeReadFailure } from "./read-failure.ts";
 import { parseSealingKeys, type SealingKeyText } from "./sealing-key-syntax.ts";
 
 /** Returns the keys in the file, or none if no path is configured. Throws CONFIG_INVALID. */
@@ -10,7 +11,7 @@ export function readSealingKeys(path: string | undefined): readonly SealingKeyTe
   try {
     bytes = readFileSync(path);
   } catch (error) {
-    const why = errorMessage(error);
+    const why = describeReadFailure(path, error);
     throw new KQueueyError("CONFIG_INVALID", `sealingKeyFile ${path} could not be read: ${why}`);
   }
   const source = `sealingKeyFile ${path}`;
