@@ -147,10 +147,11 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 24,
-    schemas: "f786cc8f619b5f50",
+    schemas: "3b4c55b5a583939d",
     summary:
       "A retention that is off, lists of queues by retention, interruptions, " +
       "whether a subscription keeps its copies, the source in lists and cancellations of move tasks, " +
+      "the maximum length, the time since an expiry and the audit queue in queue statistics, " +
       "the removal of LookService.",
   },
 ];

@@ -255,9 +255,15 @@ function statsOf(stats: StatsMessage | undefined): QueueStats {
       : { expired: Number(stats.expired), lastExpiredAtMs: Number(stats.lastExpiredAtMs) }),
     ...(failedPerSecond === 0 ? {} : { failedPerSecond }),
     ...(stats?.recentFailures ? { recentFailures: stats.recentFailures } : {}),
-    ...(stats?.recentExpiries
-      ? { recentExpiries: stats.recentExpiries, recentDeliveries: stats.recentDeliveries }
+    ...(stats?.recentExpiries ? { recentExpiries: stats.recentExpiries } : {}),
+    ...(stats?.recentFailures || stats?.recentExpiries
+      ? { recentDeliveries: stats.recentDeliveries }
       : {}),
+    ...(stats?.lastExpiredAgoMs === undefined
+      ? {}
+      : { lastExpiredAgoMs: Number(stats.lastExpiredAgoMs) }),
+    ...(stats?.maxMessages ? { maxMessages: stats.maxMessages } : {}),
+    ...(stats?.isAuditQueue ? { isAuditQueue: true } : {}),
     ...(deadLetters === 0 ? {} : { deadLetters }),
     ...(workers === 0 ? {} : { workers }),
     ...(limitedBy === "" ? {} : { limitedBy }),

@@ -205,13 +205,19 @@ export interface QueueStats {
   readonly expired?: number;
   /** The Unix time of the most recent of those expiries, in milliseconds. */
   readonly lastExpiredAtMs?: number;
+  /** The time since that expiry on the cluster's clock, in milliseconds. Absent in totals. */
+  readonly lastExpiredAgoMs?: number;
+  /** The queue's attribute `maxMessages`. Absent if it has none. */
+  readonly maxMessages?: number;
+  /** Present if the responding node sends its audit records to this queue. */
+  readonly isAuditQueue?: boolean;
   /** Deliveries per second that failed or whose lease expired, averaged like the other rates. Absent if it is 0. */
   readonly failedPerSecond?: number;
   /** The failed deliveries in the last 15 minutes. Absent if it is 0. */
   readonly recentFailures?: number;
   /** The messages whose `ttlMs` has ended in the last 15 minutes. Absent if it is 0. */
   readonly recentExpiries?: number;
-  /** All deliveries in those 15 minutes. Present only together with `recentExpiries`. */
+  /** All deliveries in those 15 minutes. Present only together with `recentFailures` or `recentExpiries`. */
   readonly recentDeliveries?: number;
   /** The number of messages in the dead-letter queue, including those of queues that share it. Absent if it is 0. */
   readonly deadLetters?: number;

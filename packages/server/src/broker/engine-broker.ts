@@ -44,6 +44,8 @@ export interface EngineBrokerDeps
     Pick<ClusterSearchDeps, "hasSimulatedTime">,
     Pick<TopicDeps, "acceptsCopies"> {
   readonly clusterId: string;
+  /** The queue to which this node sends its audit records, if any. */
+  readonly auditQueue?: string | undefined;
   /** The replicated settings, which record the paused queues. */
   readonly settings: ClusterSettings;
 }
@@ -64,7 +66,7 @@ export function createEngineBroker(engine: NodeEngine, deps: EngineBrokerDeps): 
     ...operationsOf(new MessageImports(calls, deps)),
     ...operationsOf(new MoveTasks(calls)),
     ...operationsOf(new MessageGroups(calls)),
-    ...operationsOf(new Inspector(calls, pauses)),
+    ...operationsOf(new Inspector(calls, pauses, deps.auditQueue)),
     ...operationsOf(new ClusterSearch(calls, () => broker, deps)),
     ...operationsOf(new MessageChanges(calls)),
     ...operationsOf(new Completions(calls, deps)),

@@ -185,6 +185,11 @@ export interface QueueStats {
   readonly expired: number;
   /** The Unix time of the most recent of those expiries. */
   readonly lastExpiredAtMs?: number | undefined;
+  /** The time since then, so that a caller need not compare its own clock with the cluster's. */
+  readonly lastExpiredAgoMs?: number;
+  readonly maxMessages?: number;
+  /** Set if this node sends its audit records to the queue. */
+  readonly isAuditQueue?: true;
   readonly isPaused: boolean;
   readonly deadLetterQueue?: string | undefined;
 }

@@ -54,7 +54,7 @@ export class NodeBackend {
     const { access } = deps.access;
     const stopping = this.#stopping.signal;
     this.internalBroker = createEngineBroker(engine, {
-      ...{ host, clusterId, settings },
+      ...{ host, clusterId, settings, auditQueue },
       snsIdentity: () => ({ region, account, baseUrl: sqsUrl ?? clientUrl() }),
       crc32: nodeCrc32,
       acceptsCopies: createCopyPermission(config),

@@ -206,12 +206,13 @@ function textOf(body: Uint8Array, length: number): string | undefined {
 }
 
 function toQueueStats(stats: QueueStats): MessageInitShape<typeof QueueStatsSchema> {
-  const { lastExpiredAtMs, ...rest } = stats;
+  const { lastExpiredAtMs, lastExpiredAgoMs, ...rest } = stats;
   const oldestMs = BigInt(Math.round(stats.oldestMs));
   return {
     ...rest,
     oldestMs,
     expired: BigInt(stats.expired),
     lastExpiredAtMs: lastExpiredAtMs === undefined ? undefined : BigInt(lastExpiredAtMs),
+    lastExpiredAgoMs: lastExpiredAgoMs === undefined ? undefined : BigInt(lastExpiredAgoMs),
   };
 }

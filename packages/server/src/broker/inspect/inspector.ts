@@ -39,6 +39,7 @@ import type {
   PeekedPage,
   PeekedState,
   PeekQuery,
+  QueueStats,
   QueueStatsPage,
   QueueStatsQuery,
 } from "../inspect-api.ts";
@@ -74,8 +75,10 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
   readonly #calls: QueueCalls;
   readonly #pauses: QueuePauses;
   readonly #finished: FinishedMessages;
+  readonly #auditQueue: string | undefined;
 
-  constructor(calls: QueueCalls, pauses: QueuePauses) {
+  constructor(calls: QueueCalls, pauses: QueuePauses, auditQueue?: string) {
+    this.#auditQueue = auditQueue;
     this.#calls = calls;
     this.#pauses = pauses;
     this.#finished = new FinishedMessages(calls, calls.host.wallMs);
@@ -274,7 +277,24 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
       isPaused: (queue) => this.#pauses.pausedAtMs(queue) !== undefined,
       clusterNow: (group) => this.#clusterNow(group),
     };
-    return await listQueueStats(deps, statsQuery, context.signal);
+    const page = await listQueueStats(deps, statsQuery, context.signal);
+    return { ...page, queues: page.queues.map((stats) => this.#withLocalFacts(stats)) };
+  }
+
+  /** Adds what a diagnosis needs to tell whether the queue is full, or is losing jobs to its retention period. */
+  #withLocalFacts(stats: QueueStats): QueueStats {
+    const { directory, host } = this.#calls;
+    const { queue, lastExpiredAtMs } = stats;
+    const location = directory.findLocal(queue);
+    const maxMessages = location && directory.localAttributes(location)?.jobs?.maxMessages;
+    return {
+      ...stats,
+      ...(lastExpiredAtMs !== undefined && {
+        lastExpiredAgoMs: Math.max(0, Math.round(host.wallMs() - lastExpiredAtMs)),
+      }),
+      ...(maxMessages !== undefined && { maxMessages }),
+      ...(queue === this.#auditQueue && { isAuditQueue: true }),
+    };
   }
 
   /** Returns the name of the queue's dead-letter queue. */
