@@ -176,7 +176,7 @@ export default {
       to: {
         path: "^packages/[^/]+/(src|dist)/",
         pathNot:
-          "^packages/($1/|[^/]+/(src|dist)/(index|(testing|campaign|host|invariants)/index|testing/served-node|cluster/admin-client|internal)\\.)",
+          "^packages/($1/|[^/]+/(src|dist)/(index|(testing|campaign|host|invariants)/index|testing/served-node|cluster/admin-client|internal|shared)\\.)",
       },
     },
     {

@@ -1,4 +1,5 @@
 /** What the command line needs besides the public API. The published package does not have this entry point. */
+export { readerOf } from "./admin/admin-reader.ts";
 export { moveTasksOf } from "./admin/move-tasks.ts";
 export { clusterFetch } from "./connections/cluster-fetch.ts";
 export type { ClusterFetch } from "./connections/identity-check.ts";

@@ -1,5 +1,5 @@
 /** The fixture of the job control tests: a test cluster with one queue. */
-import { onTestFinished } from "vitest";
+import { expect, onTestFinished } from "vitest";
 import type {
   ClusterClient,
   NewQueueAttributes,
@@ -42,6 +42,22 @@ export async function startJobCluster(
   await client.createQueue("other");
   await client.createQueue("q", { attributes });
   return { kq, client, queue: client.queue("q") };
+}
+
+/** Sends messages to an empty queue that allows one attempt, and lets them fail. Returns their ids. */
+export async function deadLetter(
+  { kq, client }: JobCluster,
+  name: string,
+  bodies: string[],
+): Promise<string[]> {
+  const queue = client.queue(name);
+  await queue.sendBatch(bodies);
+  const messages = await queue.receive({ maxMessages: bodies.length });
+  await queue.release(messages);
+  await queue.receive();
+  await kq.advance("2s");
+  expect(await textsIn(client, name)).toEqual([]);
+  return messages.map(({ id }) => id);
 }
 
 /** Returns the bodies of all messages in a queue, oldest first. */

@@ -1,27 +1,11 @@
 /** Tests redriving and purging a queue's dead letters by its own name. */
 import { expect, onTestFinished, test, vi } from "vitest";
-import { type JobCluster, startJobCluster, textsIn } from "../../test/job-cluster.ts";
+import { deadLetter, startJobCluster, textsIn } from "../../test/job-cluster.ts";
 import { Admin } from "./admin.ts";
 import { moveTasksOf } from "./move-tasks.ts";
 
 const SHARED = { attempts: 1, deadLetter: { queue: "other" } };
 const NAMED = { deadLetter: { queue: "other", maximumReceives: 1 } };
-
-/** Sends messages to an empty queue that allows one attempt, and lets them fail. Returns their ids. */
-async function deadLetter(
-  { kq, client }: JobCluster,
-  name: string,
-  bodies: string[],
-): Promise<string[]> {
-  const queue = client.queue(name);
-  await queue.sendBatch(bodies);
-  const messages = await queue.receive({ maxMessages: bodies.length });
-  await queue.release(messages);
-  await queue.receive();
-  await kq.advance("2s");
-  expect(await textsIn(client, name)).toEqual([]);
-  return messages.map(({ id }) => id);
-}
 
 test("one dead letter, or all of them, are redriven by the name of their queue", async () => {
   const cluster = await startJobCluster({ attempts: 1 });

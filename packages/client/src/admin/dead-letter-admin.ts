@@ -1,15 +1,12 @@
 /** Redrives and purges the dead letters of one queue, given that queue's own name. */
-import {
-  defaultAttempts,
-  KQueueyError,
-  managedQueueNameOf,
-  ownerOfManagedQueue,
-  RELAXED_LIMITS,
-} from "@kqueuey/contract";
+import { KQueueyError, managedQueueNameOf, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { MoveTask, RedriveOptions } from "../api/move-task-types.ts";
 import type { CallOptions } from "../api/types.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { Admin } from "./admin.ts";
+import { adminReader } from "./admin-reader.ts";
+import { sizeOf } from "./cluster-reader.ts";
+import { findOwnStore, locateDeadLetters, sourceOf } from "./dead-letter-location.ts";
 
 const LISTED_REDRIVES_MAX = 10;
 
@@ -21,9 +18,12 @@ export async function redrive(
 ): Promise<{ readonly taskId: string }> {
   // A task without a destination moves only dead letters, so it is safe on any queue. With a destination, it would also
   // move live messages.
-  if (options.destination === undefined && (await isRedrivenItself(admin, name, options)))
-    return admin.startMoveTask(name, options);
-  return admin.startMoveTask(await deadLetterQueueOf(admin, name, options), options, name);
+  const store =
+    options.destination === undefined
+      ? ((await locateDeadLetters(adminReader(admin, options), name))?.store ?? name)
+      : await deadLetterQueueOf(admin, name, options);
+  const isWhole = store === name && options.destination === undefined;
+  return admin.startMoveTask(store, options, isWhole ? undefined : name);
 }
 
 /** Implements `ClusterClient.listRedrives`. A queue with a managed queue may also have been redriven itself. */
@@ -32,7 +32,7 @@ export async function listRedrives(
   name: string,
   options: CallOptions,
 ): Promise<readonly MoveTask[]> {
-  const queue = (await findDeadLetterQueue(admin, name, options)) ?? name;
+  const queue = (await findOwnStore(adminReader(admin, options), name)) ?? name;
   if (queue === name) return admin.listMoveTasks(name, options);
   const tasks = await admin.listMoveTasks(queue, options, name);
   if (queue !== managedQueueNameOf(name)) return tasks;
@@ -49,37 +49,11 @@ export async function cancelRedrive(
   taskId: string,
   options: CallOptions,
 ): Promise<{ readonly moved: number }> {
-  const queue = (await findDeadLetterQueue(admin, name, options)) ?? name;
+  const queue = (await findOwnStore(adminReader(admin, options), name)) ?? name;
   const own = queue === managedQueueNameOf(name) ? await admin.listMoveTasks(name, options) : [];
   return queue === name || own.some((task) => task.taskId === taskId)
     ? admin.cancelMoveTask(name, taskId, options)
     : admin.cancelMoveTask(queue, taskId, options, name);
-}
-
-/**
- * Whether a redrive takes the messages of the queue itself, because it has no dead letters of its own. A user creates a
- * dead-letter queue without options, so it has the default attempts and a managed queue although no job runs in it.
- */
-async function isRedrivenItself(
-  admin: Admin,
-  name: string,
-  options: CallOptions,
-): Promise<boolean> {
-  const queue = (await findDeadLetterQueue(admin, name, options)) ?? name;
-  if (queue !== managedQueueNameOf(name)) return queue === name;
-  const { attributes } = await admin.describeAttributes(name, options);
-  if (attributes.attempts !== defaultAttempts(false)) return false;
-  const { available, inFlight, delayed } = await admin.describeQueue(queue, options);
-  if (available + inFlight + delayed > 0) return false;
-  const query = { queue: name, state: "all", limit: 1, bodyBytes: 0 };
-  try {
-    const { messages } = await admin.exchange("peekMessages", query, options);
-    return messages[0]?.deadLetterSource !== undefined;
-  } catch (error) {
-    // The managed queue is empty, so only a task on the queue itself can have an effect.
-    if (KQueueyError.is(error) && error.code === "ACCESS_DENIED") return true;
-    throw error;
-  }
 }
 
 /** Implements `ClusterClient.purgeDeadLetters`. */
@@ -94,8 +68,7 @@ export async function purgeDeadLetters(
     const text = `queue ${source} is its own dead-letter queue, so its dead letters are live messages: cancel them by id`;
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }
-  const { available, inFlight, delayed } = await admin.describeQueue(queue, options);
-  const count = available + inFlight + delayed;
+  const count = sizeOf(await admin.describeQueue(queue, options));
   if (queue === managedQueueNameOf(source)) {
     await admin.purgeQueue(queue, options);
     return { deleted: count };
@@ -108,7 +81,7 @@ export async function purgeDeadLetters(
   while (deleted < count) {
     const page = await admin.exchange("peekMessages", { after, ...query }, options);
     const cancellations = page.messages
-      .filter(({ deadLetterSource }) => deadLetterSource === source)
+      .filter((message) => sourceOf(message) === source)
       .map(({ messageId, sequence }) => {
         // A cancellation on the source queue would also delete a message that has just been redriven.
         const target = { case: "messageId", value: messageId } as const;
@@ -128,22 +101,8 @@ async function deadLetterQueueOf(
   source: string,
   options: CallOptions,
 ): Promise<string> {
-  const queue = await findDeadLetterQueue(admin, source, options);
+  const queue = await findOwnStore(adminReader(admin, options), source);
   if (queue !== undefined) return queue;
   const text = `queue ${source} has no dead letters of its own, because it has neither attempts nor a dead-letter queue`;
   throw new KQueueyError("INVALID_ARGUMENT", text);
-}
-
-async function findDeadLetterQueue(
-  admin: Admin,
-  source: string,
-  options: CallOptions,
-): Promise<string | undefined> {
-  const { deadLetter } = (await admin.describeAttributes(source, options)).attributes;
-  if (deadLetter !== undefined) return deadLetter.queue;
-  if (ownerOfManagedQueue(source) !== undefined) return undefined;
-  // The dead letters stay in the managed queue after `attempts` is turned off.
-  const managed = managedQueueNameOf(source);
-  const { queues } = await admin.listQueues({ ...options, prefix: managed, limit: 1 });
-  return queues.find((name) => name === managed);
 }

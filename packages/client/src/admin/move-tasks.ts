@@ -13,7 +13,12 @@ export const MOVE_TASKS: unique symbol = Symbol("moveTasks");
 
 /** Returns the native calls of a client that `createClient` has returned. */
 export function moveTasksOf(client: ClusterClient): MoveTasks {
+  return adminOf(client);
+}
+
+/** Returns the administrative calls behind a client that `createClient` has returned. */
+export function adminOf(client: ClusterClient): Admin {
   const admin: unknown = Reflect.get(client, MOVE_TASKS);
   if (admin instanceof Admin) return admin;
-  throw new TypeError("moveTasksOf needs a client that createClient has returned");
+  throw new TypeError("the client must be one that createClient has returned");
 }

@@ -2,10 +2,10 @@
  * Detects which queues without consumers are dead-letter queues, so that the console does not report their missing
  * consumers as a problem. It peeks at each such queue's first message, and caches the result for a minute.
  */
+import { startsWithDeadLetter } from "@kqueuey/client/shared";
 import { diagnoseBacklog, type QueueStats } from "@kqueuey/contract";
-import { inspectApi } from "./clients.ts";
-import { sourceOf } from "./dead-letter.ts";
 import { problemOf } from "./problem.ts";
+import { readerOf } from "./reader.ts";
 
 interface CacheEntry {
   readonly isForDeadLetters: boolean;
@@ -35,22 +35,12 @@ export async function deadLetterQueuesOf(
   return new Set(unconsumed.filter((queue) => cache.get(queue)?.isForDeadLetters === true));
 }
 
-/** Returns whether a queue's first message is a dead letter, or undefined if the queue is empty. */
-export async function startsWithDeadLetter(
-  queue: string,
-  signal: AbortSignal,
-): Promise<boolean | undefined> {
-  const request = { queue, state: "all", limit: 1, bodyBytes: 0 };
-  const [first] = (await inspectApi.peekMessages(request, { signal })).messages;
-  return first && sourceOf(first) !== undefined;
-}
-
 async function classify(queue: string, signal: AbortSignal): Promise<void> {
   const store = (isForDeadLetters: boolean): void => {
     cache.set(queue, { isForDeadLetters, atMs: performance.now() });
   };
   try {
-    const isDeadLetter = await startsWithDeadLetter(queue, signal);
+    const isDeadLetter = await startsWithDeadLetter(readerOf(signal), queue);
     if (isDeadLetter !== undefined) store(isDeadLetter);
   } catch (error) {
     // Without the right to peek, treat it as an ordinary queue. Other errors are temporary, so they are not cached.

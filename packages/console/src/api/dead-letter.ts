@@ -1,14 +1,8 @@
-/** Determines which queue a dead-lettered message came from, why it failed, and where a redrive should move it. */
+/** Determines why a dead-lettered message failed, and where a redrive should move it. */
+import { sourceOf } from "@kqueuey/client/shared";
 import { describeExpiredLease, ownerOfManagedQueue, type PeekedMessage } from "@kqueuey/contract";
 
-/**
- * Returns a dead letter's source queue, or undefined for any other message. The cluster records the source when it
- * dead-letters a message. Data from earlier releases may have copies that a worker sent, which carry the source in an
- * attribute.
- */
-export function sourceOf(message: PeekedMessage): string | undefined {
-  return message.deadLetterSource ?? textAttribute(message, "DeadLetterSource");
-}
+export { sourceOf };
 
 /**
  * Whether only a task can redrive this dead letter of the queue `holder`, because the cluster has not stored its source

@@ -10,6 +10,8 @@ interface ConfirmByNameProps {
   readonly title: string;
   readonly text: string;
   readonly action: string;
+  /** False while the text does not yet say what the action does. */
+  readonly isReady?: boolean;
   readonly onConfirm: () => Promise<void>;
 }
 
@@ -18,6 +20,7 @@ export function ConfirmByName({
   onConfirm,
   name,
   action,
+  isReady = true,
   ...dialog
 }: ConfirmByNameProps): ReactNode {
   const [typed, setTyped] = useState("");
@@ -34,7 +37,7 @@ export function ConfirmByName({
       <Form
         action={action}
         isDangerous
-        isReady={typed === name}
+        isReady={isReady && typed === name}
         onSubmit={confirm}
         onCancel={close}
       >

@@ -9,12 +9,14 @@ interface ConfirmProps {
   readonly title: string;
   readonly text: string;
   readonly action: string;
+  /** False while the text does not yet say what the action does. */
+  readonly isReady?: boolean;
   /** A returned string or a thrown error is shown, and keeps the dialog open. */
   readonly onConfirm: () => Promise<string | undefined>;
 }
 
 /** Asks before it runs a destructive action. */
-export function Confirm({ action, onConfirm, ...dialog }: ConfirmProps): ReactNode {
+export function Confirm({ action, isReady = true, onConfirm, ...dialog }: ConfirmProps): ReactNode {
   const confirm = async (): Promise<string | undefined> => {
     const error = await onConfirm();
     if (error === undefined) dialog.onClose();
@@ -26,6 +28,7 @@ export function Confirm({ action, onConfirm, ...dialog }: ConfirmProps): ReactNo
         action={action}
         cancelLabel="Keep"
         isDangerous
+        isReady={isReady}
         onSubmit={confirm}
         onCancel={dialog.onClose}
       />

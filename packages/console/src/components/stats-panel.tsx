@@ -3,6 +3,7 @@ import { Toggle } from "@base-ui/react/toggle";
 import { ToggleGroup } from "@base-ui/react/toggle-group";
 import type { QueueStats } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
+import { formatBound, useOwnDeadLetters } from "../api/own-dead-letters.ts";
 import { failedPercentOf } from "../stats/failure-rate.ts";
 import { ALL_QUEUES } from "../stats/samples.ts";
 import { useSamples } from "../stats/stored-samples.ts";
@@ -43,6 +44,7 @@ interface StatsPanelProps {
 
 /** Shows the current statistics, and charts of their samples. */
 export function StatsPanel({ label, queue, stats, queueCount }: StatsPanelProps): ReactNode {
+  const deadLettersOf = useOwnDeadLetters(stats === undefined ? [] : [stats]);
   const oldest =
     stats === undefined || stats.oldestMs === 0n ? "none" : duration(Number(stats.oldestMs));
   const { receivesWaiting = 0, failedPerSecond = 0, recentFailures = 0 } = stats ?? {};
@@ -79,7 +81,7 @@ export function StatsPanel({ label, queue, stats, queueCount }: StatsPanelProps)
         {stats?.deadLetterQueue !== undefined && (
           <Stat name="Dead letters">
             <Link to={{ page: "queue", queue, tab: "dead-letters" }}>
-              {count(stats.deadLetters)}
+              {formatBound(deadLettersOf(stats), count)}
               <span className="unseen"> dead letters</span>
             </Link>
           </Stat>

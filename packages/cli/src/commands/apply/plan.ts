@@ -10,6 +10,7 @@ import type {
   Schedule,
   WantedQueueAttributes,
 } from "@kqueuey/client";
+import { readerOf } from "@kqueuey/client/internal";
 import {
   attemptsOf,
   defaultAttempts,
@@ -38,7 +39,7 @@ import { listSchedules } from "../schedule/list.ts";
 import { readEach, unlessMissing } from "./inventory.ts";
 import { compare, type Plan, type Step } from "./step.ts";
 import { planTopic } from "./topic-plan.ts";
-import { warningsOf } from "./warnings.ts";
+import { retentionWarningsOf, type Warning, warningsOf } from "./warnings.ts";
 
 /** A queue as the cluster has it. The description is undefined if the queue does not exist. */
 interface Current {
@@ -83,7 +84,11 @@ async function planQueue(
     ...conflicts.map((text) => ({ line: queue.line, text: `queues.${queue.name} ${text}` })),
     ...ambiguousZonesOf(queue, current),
   ];
-  return { steps: stepsOf(queue, current, { client, signal }), problems };
+  const losses =
+    current.description === undefined
+      ? []
+      : await retentionWarningsOf(readerOf(client, signal), queue, current.description);
+  return { steps: stepsOf(queue, current, { client, signal }, losses), problems };
 }
 
 /** Returns a rejection handler that adds a place in the file to the message of an error. */
@@ -173,6 +178,7 @@ function stepsOf(
   declaration: DeclaredQueue,
   { description, schedules: existing }: Current,
   { client, signal }: { readonly client: ClusterClient; readonly signal: AbortSignal },
+  losses: readonly Warning[],
 ): readonly Step[] {
   const { name: queue, line, attributes, schedules } = declaration;
   const { jobs, ...basic } = attributes;
@@ -189,7 +195,10 @@ function stepsOf(
   const own: Step = {
     queue,
     line,
-    warnings: description && warningsOf(declaration, description, [...existing.keys()]),
+    warnings: description && [
+      ...losses,
+      ...warningsOf(declaration, description, [...existing.keys()]),
+    ],
     ...compare(description !== undefined, settingsOf(before), settingsOf(after)),
     run: async () => {
       // The file lists all overrides, whereas `ensureQueue` keeps those that it is not given.

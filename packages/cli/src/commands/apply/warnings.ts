@@ -1,7 +1,9 @@
 /** Finds the effects of `kqueuey apply` on an existing queue or topic that its list of changes does not show. */
 import type { QueueDescription } from "@kqueuey/client";
+import { type ClusterReader, describeRetentionChange } from "@kqueuey/client/shared";
 import { isShorterRetention } from "@kqueuey/contract";
 import type { DeclaredQueue, DeclaredTopic } from "@kqueuey/server";
+import { sizeOf } from "../../cluster/queue-stats.ts";
 import { formatCount, formatDuration, formatMessages } from "../../render/table.ts";
 
 /** Something that the user should know before the changes are made. */
@@ -23,10 +25,23 @@ export function warningsOf(
   scheduleNames: readonly string[],
 ): readonly Warning[] {
   return [
-    ...shorterRetention(queue, description),
     ...undeclaredSchedules(queue, description, scheduleNames),
     ...liftedGroupLimits(queue, description),
   ];
+}
+
+/** Warns of a shorter retention even if it deletes no message at once, because the command does not name the change. */
+export async function retentionWarningsOf(
+  reader: ClusterReader,
+  { name, attributes: { retentionMs = 0 } }: DeclaredQueue,
+  description: QueueDescription,
+): Promise<readonly Warning[]> {
+  const size = sizeOf(description);
+  if (size === 0 || !isShorterRetention(retentionMs, description.attributes.retentionMs)) return [];
+  const text =
+    (await describeRetentionChange(reader, name, retentionMs)) ??
+    `queue ${name} has ${formatMessages(size)}, and its shorter retention deletes those that wait for more than ${formatDuration(retentionMs)}`;
+  return [{ text, isDestructive: true }];
 }
 
 /** Returns the warnings for one topic, given the queues that are subscribed to it. */
@@ -39,17 +54,6 @@ export function undeclaredSubscriptions(
   if (others.length === 0) return [];
   const text = `topic ${name} keeps the subscriptions that are not in the file (${listed(others)}); to end one, run kqueuey topic unsubscribe ${name} QUEUE`;
   return [{ text, isLeftover: true }];
-}
-
-function* shorterRetention(
-  { name, attributes: { retentionMs } }: DeclaredQueue,
-  { attributes, available, inFlight, delayed }: QueueDescription,
-): Iterable<Warning> {
-  const messages = available + inFlight + delayed;
-  if (retentionMs === undefined || messages === 0) return;
-  if (!isShorterRetention(retentionMs, attributes.retentionMs)) return;
-  const text = `queue ${name} has ${formatMessages(messages)}, and its shorter retention deletes those that have waited for more than ${formatDuration(retentionMs)}`;
-  yield { text, isDestructive: true };
 }
 
 function* undeclaredSchedules(

@@ -3,6 +3,7 @@
  * or another queue's dead letters in a shared dead-letter queue.
  */
 import type { ClusterClient, PeekedMessage } from "@kqueuey/client";
+import type { DeadLetterLocation } from "@kqueuey/client/shared";
 import { ownerOfManagedQueue } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
@@ -19,7 +20,7 @@ import { formatDeadLetters } from "../../render/dead-letters.ts";
 import { formatMessages } from "../../render/table.ts";
 import { addYesOption, type ConfirmOptions, confirmOnCluster } from "../queue/confirm.ts";
 import {
-  type DeadLetterLocation,
+  describeAmount,
   describeEarlierLetters,
   EXAMPLE_ID,
   expandDeadLetterIds,
@@ -94,8 +95,8 @@ async function purge(
   const countStored = async (): Promise<number> =>
     sizeOf(await client.describeQueue(store, { signal }));
   await confirmOnCluster(context, options, async () => {
-    const count = formatDeadLetters(await countStored());
-    return `delete ${isManaged ? "" : "up to "}${count} of queue ${owner}`;
+    const count = await describeAmount(client, location, signal);
+    return `delete ${count} of queue ${owner}`;
   });
   let deleted: number;
   if (source === undefined) {

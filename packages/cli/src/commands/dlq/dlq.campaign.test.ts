@@ -57,7 +57,7 @@ test("dlq list of a queue shows the total, and says that the tables cover one pa
   await createOrders(t);
   await fail(t, "orders", "a", "b", "c");
   const { out } = await t.run("dlq", "list", "orders", "--limit", "2");
-  expect(out).toMatch(/^showing 2 of 3 dead letters in failed\n/);
+  expect(out).toMatch(/^showing 2 of 3 dead letters of orders\n/);
   const after = /--after (\d+)/.exec(out)?.[1] ?? "";
   expect((await t.run("dlq", "list", "orders", "--after", after)).out).toMatch(
     /^showing 1 of 3 .* c\b/s,

@@ -1,5 +1,7 @@
 /** `kqueuey dlq list`: counts the dead letters of each queue, or lists those of one queue with their reasons. */
 import type { ClusterClient, PeekedMessage } from "@kqueuey/client";
+import { readerOf } from "@kqueuey/client/internal";
+import { countDeadLetters as countAt, formatAmount, groupByReason } from "@kqueuey/client/shared";
 import { managedQueueNameOf, ownerOfManagedQueue } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
@@ -131,11 +133,14 @@ async function listDeadLetters(
   const { messages, nextAfter, partlySearched } = await peekMany(client, source ?? store, query);
   const reasons = countReasons(messages);
   const isComplete = nextAfter === undefined && after === 0 && search === undefined;
+  const { count, isExact } = isComplete
+    ? { count: 0, isExact: true }
+    : await countAt(readerOf(client, signal), location);
   // Messages may have left the queue since the page was read.
-  const stored = isComplete ? 0 : sizeOf(await client.describeQueue(store, { signal }));
-  const total = Math.max(messages.length, stored);
-  const owner = ownerOfManagedQueue(store) ?? (isComplete ? source : undefined);
-  const all = `${formatDeadLetters(total)} ${owner === undefined ? `in ${store}` : `of ${owner}`}`;
+  const total = Math.max(messages.length, count);
+  const owner = ownerOfManagedQueue(store) ?? source;
+  const amount = formatAmount({ count: total, isExact }, "dead letter");
+  const all = `${amount} ${owner === undefined ? `in ${store}` : `of ${owner}`}`;
   const head = isComplete ? all : `showing ${formatCount(messages.length)} of ${all}`;
   const partly =
     partlySearched === undefined
@@ -152,7 +157,7 @@ async function listDeadLetters(
       nextAfter,
       partlySearched,
     },
-    text: `${head}\n${partly}${earlier}${renderDeadLetters(source ?? owner, messages, reasons)}${more}`,
+    text: `${head}\n${partly}${earlier}${renderDeadLetters(owner, messages, reasons)}${more}`,
   });
 }
 
@@ -163,13 +168,10 @@ interface Reason {
 
 /** Counts messages by failure reason, most frequent first. */
 function countReasons(messages: readonly PeekedMessage[]): readonly Reason[] {
-  const counts = new Map<string, number>();
-  for (const message of messages) {
-    const reason = reasonOf(message);
-    counts.set(reason, (counts.get(reason) ?? 0) + 1);
-  }
-  const reasons = [...counts].map(([reason, count]) => ({ reason, count }));
-  return reasons.sort((a, b) => b.count - a.count);
+  return groupByReason(messages, reasonOf).map(({ reason, letters }) => ({
+    reason,
+    count: letters.length,
+  }));
 }
 
 function renderDeadLetters(

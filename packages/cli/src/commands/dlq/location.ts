@@ -1,24 +1,21 @@
 /** Finds the queue that stores a queue's dead letters, and single dead letters in it. */
 import type { ClusterClient, Explanation, PeekedMessage } from "@kqueuey/client";
+import { readerOf } from "@kqueuey/client/internal";
 import {
-  defaultAttempts,
+  countDeadLetters,
+  type DeadLetterLocation,
+  formatAmount,
+  locateDeadLetters,
+} from "@kqueuey/client/shared";
+import {
   describeExpiredLease,
   KQueueyError,
   managedQueueNameOf,
   ownerOfManagedQueue,
 } from "@kqueuey/contract";
-import { ignoreUnlessCancelled, readQueueStats, sizeOf } from "../../cluster/queue-stats.ts";
-import { subscriptionsOf } from "../../cluster/topic-lists.ts";
+import { ignoreUnlessCancelled, sizeOf } from "../../cluster/queue-stats.ts";
 import { formatDeadLetters } from "../../render/dead-letters.ts";
 import { expandIds } from "../message/short-ids.ts";
-
-/** Where the dead letters of a command are. */
-export interface DeadLetterLocation {
-  /** The queue that stores them. */
-  readonly store: string;
-  /** The queue whose dead letters are meant. If it is absent, all messages of the store are meant. */
-  readonly source?: string;
-}
 
 /** The help of the argument that every `dlq` command has. */
 export const QUEUE_HELP = "the queue in which the messages failed";
@@ -31,38 +28,19 @@ export async function requireLocation(
   queue: string,
   signal: AbortSignal,
 ): Promise<DeadLetterLocation> {
-  const location = await findOwnLocation(client, queue, signal);
+  const location = await locateDeadLetters(readerOf(client, signal), queue);
   if (location !== undefined) return location;
-  if (await isDeadLetterQueue(client, queue, signal)) return { store: queue };
   const text = `queue ${queue} has no dead letters, because its attempts are unlimited: limit them with \`kqueuey queue set ${queue} --attempts 25\``;
   throw new KQueueyError("INVALID_ARGUMENT", text);
 }
 
-/** Returns where the messages that have failed in `queue` are, if it keeps any. */
-export async function findOwnLocation(
+/** Counts the dead letters for a confirmation, such as "3 dead letters". */
+export async function describeAmount(
   client: ClusterClient,
-  queue: string,
+  location: DeadLetterLocation,
   signal: AbortSignal,
-): Promise<DeadLetterLocation | undefined> {
-  const { deadLetter, attempts } = (await client.describeQueue(queue, { signal })).attributes;
-  if (attempts === defaultAttempts(false) && (await holdsOnlyOthers(client, queue, signal)))
-    return undefined;
-  if (deadLetter !== undefined) return { store: deadLetter.queue, source: queue };
-  if (ownerOfManagedQueue(queue) !== undefined) return { store: queue };
-  // The dead letters stay in the managed queue after `attempts` is turned off.
-  const store = managedQueueNameOf(queue);
-  const { queues } = await client.listQueues({ prefix: store, limit: 1, signal });
-  return queues[0] === store ? { store } : undefined;
-}
-
-/** A dead-letter queue that a user has named has the default attempts too, but usually no dead letters of its own. */
-async function holdsOnlyOthers(
-  client: ClusterClient,
-  queue: string,
-  signal: AbortSignal,
-): Promise<boolean> {
-  const managed = await client.describeQueue(managedQueueNameOf(queue), { signal });
-  return sizeOf(managed) === 0 && (await isDeadLetterQueue(client, queue, signal));
+): Promise<string> {
+  return formatAmount(await countDeadLetters(readerOf(client, signal), location), "dead letter");
 }
 
 /** Returns a line about the dead letters that remain in a managed queue which the source no longer uses. */
@@ -77,18 +55,6 @@ export async function describeEarlierLetters(
     .catch(ignoreUnlessCancelled);
   if (managed === undefined || sizeOf(managed) === 0) return "";
   return `${source} also has ${formatDeadLetters(sizeOf(managed))} from before it used ${store}: kqueuey dlq list ${managed.name}\n`;
-}
-
-/** Returns whether another queue or a subscription sends its dead letters to this queue. */
-export async function isDeadLetterQueue(
-  client: ClusterClient,
-  queue: string,
-  signal: AbortSignal,
-): Promise<boolean> {
-  const hasSource = (all: readonly { readonly deadLetterQueue?: string | undefined }[]): boolean =>
-    all.some(({ deadLetterQueue }) => deadLetterQueue === queue);
-  if (hasSource((await readQueueStats(client, { signal }, hasSource)).queues)) return true;
-  return hasSource(await subscriptionsOf(client, { signal }));
 }
 
 /** Expands short ids among the dead letters that `dlq list` shows. Throws if one is unknown or ambiguous. */

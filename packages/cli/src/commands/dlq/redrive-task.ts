@@ -1,6 +1,7 @@
 /** Starts, lists and cancels the tasks that redrive all dead letters of a queue. */
 import type { ClusterClient, MoveTask } from "@kqueuey/client";
 import { moveTasksOf } from "@kqueuey/client/internal";
+import type { DeadLetterLocation } from "@kqueuey/client/shared";
 import type { Command } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
 import { countParser } from "../../args/values.ts";
@@ -8,7 +9,6 @@ import { type ClusterOptions, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { renderJson } from "../../render/json.ts";
 import { formatCount, formatMessages, formatTime, renderTable } from "../../render/table.ts";
-import type { DeadLetterLocation } from "./location.ts";
 import { followTask } from "./redrive-progress.ts";
 
 const RATE_MAX = 100_000;

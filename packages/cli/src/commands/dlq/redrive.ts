@@ -1,5 +1,11 @@
 /** `kqueuey dlq redrive`: returns some or all dead letters to the queue in which they failed. */
 import type { ClusterClient } from "@kqueuey/client";
+import { readerOf } from "@kqueuey/client/internal";
+import {
+  type DeadLetterLocation,
+  isNamedAsDeadLetterQueue,
+  locateDeadLetters,
+} from "@kqueuey/client/shared";
 import { hasReason, ownerOfManagedQueue } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
@@ -7,15 +13,13 @@ import { addClusterOptions, withClient } from "../../cluster/cluster-command.ts"
 import { sizeOf } from "../../cluster/queue-stats.ts";
 import type { CliContext } from "../../environment.ts";
 import { EXIT_CODE } from "../../errors/exit-code.ts";
-import { formatDeadLetters } from "../../render/dead-letters.ts";
+import { formatMessages } from "../../render/table.ts";
 import { addYesOption, type ConfirmOptions, confirmOnCluster } from "../queue/confirm.ts";
 import {
-  type DeadLetterLocation,
+  describeAmount,
   describeEarlierLetters,
   EXAMPLE_ID,
   expandDeadLetterIds,
-  findOwnLocation,
-  isDeadLetterQueue,
   QUEUE_HELP,
 } from "./location.ts";
 import { changeEach } from "./outcomes.ts";
@@ -79,14 +83,18 @@ export function addDlqRedrive(parent: Command, context: CliContext): void {
 
 async function describeRedrive(
   client: ClusterClient,
-  { store, source }: DeadLetterLocation,
+  location: DeadLetterLocation,
   to: string | undefined,
   signal: AbortSignal,
 ): Promise<string> {
-  const owner = ownerOfManagedQueue(store);
-  const count = formatDeadLetters(sizeOf(await client.describeQueue(store, { signal })));
-  const destination = to === undefined ? "" : ` to ${to}`;
-  return `redrive ${owner === undefined ? "up to " : ""}${count} of queue ${source ?? owner ?? store}${destination}`;
+  const { store, source } = location;
+  const owner = source ?? ownerOfManagedQueue(store);
+  // With --to, a task on a whole dead-letter queue also moves the messages that are not dead letters.
+  const count =
+    to !== undefined && owner === undefined
+      ? formatMessages(sizeOf(await client.describeQueue(store, { signal })))
+      : await describeAmount(client, location, signal);
+  return `redrive ${count} of queue ${owner ?? store}${to === undefined ? "" : ` to ${to}`}`;
 }
 
 async function locate(
@@ -95,11 +103,13 @@ async function locate(
   to: string | undefined,
   signal: AbortSignal,
 ): Promise<DeadLetterLocation> {
-  const own = await findOwnLocation(client, queue, signal);
-  if (own !== undefined) return own;
+  const reader = readerOf(client, signal);
+  const location = (await locateDeadLetters(reader, queue)) ?? { store: queue };
+  if (location.source !== undefined || ownerOfManagedQueue(location.store) !== undefined)
+    return location;
   // Without --to, only dead-lettered messages move, so any queue is safe. With --to, every message moves, so the queue
   // must really be a dead-letter queue.
-  if (to === undefined || (await isDeadLetterQueue(client, queue, signal))) return { store: queue };
+  if (to === undefined || (await isNamedAsDeadLetterQueue(reader, queue))) return location;
   throw new UsageError(
     `queue ${queue} has no dead letters and is not a dead-letter queue; \`kqueuey dlq list\` shows the queues that have some`,
   );

@@ -1,4 +1,4 @@
-/** Tests the confirmation prompt of `queue delete` and `queue purge`. */
+/** Tests the confirmation prompt of `queue delete`, `queue purge` and `queue set`. */
 import { beforeEach, expect, test } from "vitest";
 import type { CliContext } from "../../environment.ts";
 import { setUp } from "../../testing/command-line.ts";
@@ -27,11 +27,10 @@ test.each(["delete", "purge"])("an interactive queue %s runs only after a yes", 
   expect(await no.run("queue", verb, "q", "-e", "h:1")).toEqual({
     code: 130,
     out: "",
-    err: "nothing was changed\n",
+    err: "Deletes 1,235 messages (including 1 in flight).\nnothing was changed\n",
   });
-  const deadLetters = verb === "delete" ? " and its dead letters" : "";
-  expect(prompts).toEqual([`${verb} queue q (1,235 messages${deadLetters}) on h:1? [y/N] `]);
-  expect(no.spy.calls).toEqual([["describeQueue", "q"]]);
+  expect(prompts).toEqual([`${verb} queue q on h:1? [y/N] `]);
+  expect(await (await no.client()).describeQueue("q")).toMatchObject({ available: 1_234 });
 
   const yes = setUp(answering("Yes"));
   await yes.client("q");
@@ -47,4 +46,19 @@ test("there is no prompt with --yes, in a script, or for a missing queue", async
   expect((await script.run("queue", "purge", "q")).code).toBe(0);
   expect((await user.run("queue", "purge", "none")).code).toBe(3);
   expect(prompts).toEqual([]);
+});
+
+test("queue set asks only if a shorter retention deletes messages, and counts them", async () => {
+  const t = setUp(answering(""));
+  const client = await t.client("q");
+  await client.queue("q").sendBatch(["a", "b"]);
+  await (await t.cluster()).advance("7m");
+  expect((await t.run("queue", "set", "q", "--retention", "4d")).code).toBe(0);
+  expect(await t.run("queue", "set", "q", "--retention", "4m")).toMatchObject({
+    code: 130,
+    err: "A retention of 4m deletes up to 2 messages at once, out of 2 in q.\nnothing was changed\n",
+  });
+  expect((await client.describeQueue("q")).attributes.retentionMs).toBe(4 * 86_400_000);
+  expect((await t.run("queue", "set", "q", "--retention", "4m", "--yes")).code).toBe(0);
+  expect(prompts).toHaveLength(1);
 });

@@ -1,11 +1,13 @@
 /** The confirmation prompt before a destructive operation. Only interactive users are asked, never scripts. */
 import type { ClusterClient } from "@kqueuey/client";
+import { readerOf } from "@kqueuey/client/internal";
+import { describeRemoval, describeRetentionChange, type Removal } from "@kqueuey/client/shared";
 import type { Command } from "commander";
 import type { ClusterOptions } from "../../cluster/cluster-command.ts";
 import { targetOf } from "../../contexts/target.ts";
 import type { CliContext } from "../../environment.ts";
 import { CommandExit, EXIT_CODE } from "../../errors/exit-code.ts";
-import { escapeControls, formatMessages } from "../../render/table.ts";
+import { escapeControls } from "../../render/table.ts";
 
 /** The options of a command that asks for confirmation. */
 export interface ConfirmOptions extends ClusterOptions {
@@ -20,41 +22,75 @@ export function addYesOption(command: Command): Command {
   );
 }
 
-/** Prompts an interactive user, and exits with code 130 unless the user answers yes. */
-export async function confirm(
+/** Shows an interactive user what the action removes, and then asks as `confirmOnCluster` does. */
+export async function confirmRemoval(
   context: CliContext,
   client: ClusterClient,
-  call: {
-    /** The operation: "delete" or "purge". */
-    readonly verb: string;
-    readonly queue: string;
-    readonly options: ConfirmOptions;
-  },
+  options: ConfirmOptions,
+  removal: Removal,
 ): Promise<void> {
-  const { signal } = context;
-  const { verb, queue, options } = call;
-  await confirmOnCluster(context, options, async () => {
-    const { available, inFlight, delayed, attributes } = await client.describeQueue(queue, {
-      signal,
-    });
-    const letters =
-      verb === "delete" && attributes.attempts !== undefined ? " and its dead letters" : "";
-    const messages = formatMessages(available + inFlight + delayed) + letters;
-    return `${verb} queue ${queue} (${messages})`;
-  });
+  if (!isPrompted(context, options)) return;
+  const effects = await describeRemoval(readerOf(client, context.signal), removal);
+  await ask(context, options, actionOf(removal), [effects]);
 }
 
-/** Like `confirm`, for any action on the cluster. `describe` is called only if the user is asked. */
+/** Asks an interactive user if a new retention period deletes stored messages in any of the queues. */
+export async function confirmRetention(
+  context: CliContext,
+  client: ClusterClient,
+  options: ConfirmOptions,
+  { queues, retentionMs }: { readonly queues: readonly string[]; readonly retentionMs: number },
+): Promise<void> {
+  if (!isPrompted(context, options)) return;
+  const effects: string[] = [];
+  for (const queue of queues) {
+    const effect = await describeRetentionChange(
+      readerOf(client, context.signal),
+      queue,
+      retentionMs,
+    );
+    if (effect !== undefined) effects.push(effect);
+  }
+  if (effects.length > 0) await ask(context, options, "shorten the retention", effects);
+}
+
+/**
+ * Prompts an interactive user, and exits with code 130 unless the user answers yes. `describe` is called only if the
+ * user is asked.
+ */
 export async function confirmOnCluster(
   context: CliContext,
   options: ConfirmOptions,
   describe: () => Promise<string> | string,
 ): Promise<void> {
-  if (!isPrompted(context, options)) return;
+  if (isPrompted(context, options)) await ask(context, options, await describe(), []);
+}
+
+function actionOf(removal: Removal): string {
+  switch (removal.kind) {
+    case "deleteQueue":
+      return `delete queue ${removal.queue}`;
+    case "purgeQueue":
+      return `purge queue ${removal.queue}`;
+    case "deleteTopic":
+      return `delete topic ${removal.topic}`;
+    case "unsubscribe":
+      return `unsubscribe queue ${removal.queue} from topic ${removal.topic}`;
+    case "discard":
+      return `discard the backlog of topic ${removal.topic} for queue ${removal.queue}`;
+  }
+}
+
+async function ask(
+  context: CliContext,
+  options: ConfirmOptions,
+  action: string,
+  effects: readonly string[],
+): Promise<void> {
   const { context: name, endpoints } = targetOf(context, options);
   const where = name === undefined ? endpoints.join(", ") : `${name} (${endpoints.join(", ")})`;
-  const action = `${escapeControls(await describe())} on ${where}`;
-  const answer = (await context.ask?.(`${action}? [y/N] `)) ?? "";
+  for (const effect of effects) context.err(`${escapeControls(effect)}\n`);
+  const answer = (await context.ask?.(`${escapeControls(action)} on ${where}? [y/N] `)) ?? "";
   if (/^\s*y(es)?\s*$/i.test(answer)) return;
   context.err(`${answer === "\n" ? answer : ""}nothing was changed\n`);
   throw new CommandExit(EXIT_CODE.interrupted);

@@ -2,7 +2,7 @@
 import type { Command } from "commander";
 import { addClusterOptions, print, withClient } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
-import { addYesOption, type ConfirmOptions, confirm } from "./confirm.ts";
+import { addYesOption, type ConfirmOptions, confirmRemoval } from "./confirm.ts";
 
 /** Registers `kqueuey queue delete`. */
 export function addQueueDelete(parent: Command, context: CliContext): void {
@@ -10,7 +10,7 @@ export function addQueueDelete(parent: Command, context: CliContext): void {
     .command("delete")
     .summary("delete a queue and its messages")
     .description(
-      "Deletes a queue and all its messages, immediately and permanently. It refuses a queue that gets the dead letters of another queue or of a subscription.",
+      "Deletes a queue with its messages, dead letters and schedules, immediately and permanently. It refuses a queue that gets the dead letters of another queue or of a subscription.",
     )
     .argument("<queue>", "queue name");
   addClusterOptions(addYesOption(command), [
@@ -18,7 +18,7 @@ export function addQueueDelete(parent: Command, context: CliContext): void {
     "kqueuey queue delete orders --yes",
   ]).action(async (name: string, options: ConfirmOptions) => {
     await withClient(context, options, async (client) => {
-      await confirm(context, client, { verb: "delete", queue: name, options });
+      await confirmRemoval(context, client, options, { kind: "deleteQueue", queue: name });
       await client.deleteQueue(name, { signal: context.signal });
     });
     print(context, options, { json: { queue: name }, text: `deleted queue ${name}\n` });

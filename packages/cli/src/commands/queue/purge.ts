@@ -3,7 +3,7 @@ import type { Command } from "commander";
 import { addClusterOptions, print, withClient } from "../../cluster/cluster-command.ts";
 import { tryRead } from "../../cluster/unchanged.ts";
 import type { CliContext } from "../../environment.ts";
-import { addYesOption, type ConfirmOptions, confirm } from "./confirm.ts";
+import { addYesOption, type ConfirmOptions, confirmRemoval } from "./confirm.ts";
 
 /** Registers `kqueuey queue purge`. */
 export function addQueuePurge(parent: Command, context: CliContext): void {
@@ -17,7 +17,7 @@ export function addQueuePurge(parent: Command, context: CliContext): void {
     "kqueuey queue purge orders --yes",
   ]).action(async (name: string, options: ConfirmOptions) => {
     const wasEmpty = await withClient(context, options, async (client) => {
-      await confirm(context, client, { verb: "purge", queue: name, options });
+      await confirmRemoval(context, client, options, { kind: "purgeQueue", queue: name });
       const before = await tryRead(context, (call) => client.describeQueue(name, call));
       await client.purgeQueue(name, { signal: context.signal });
       return before !== undefined && before.available + before.inFlight + before.delayed === 0;

@@ -3,11 +3,7 @@ import type { ClusterClient, FifoAttributes, QueueAttributeChanges } from "@kque
 import { describeDraining } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
-import {
-  addClusterOptions,
-  type ClusterOptions,
-  withClient,
-} from "../../cluster/cluster-command.ts";
+import { addClusterOptions, withClient } from "../../cluster/cluster-command.ts";
 import { hasSameFields, printChange, tryRead } from "../../cluster/unchanged.ts";
 import type { CliContext } from "../../environment.ts";
 import {
@@ -17,6 +13,7 @@ import {
   attributesOf,
   scopeOption,
 } from "./attributes.ts";
+import { addYesOption, type ConfirmOptions, confirmRetention } from "./confirm.ts";
 import {
   addJobAttributeOptions,
   type JobAttributeOptions,
@@ -24,7 +21,7 @@ import {
   needsCurrentAttributes,
 } from "./job-options.ts";
 
-interface Options extends ClusterOptions, AttributeOptions, JobAttributeOptions {
+interface Options extends ConfirmOptions, AttributeOptions, JobAttributeOptions {
   readonly contentBasedDeduplication?: boolean;
   readonly removeDeadLetter?: boolean;
   readonly deduplicationScope?: FifoAttributes["deduplicationScope"];
@@ -49,7 +46,7 @@ export function addQueueSet(parent: Command, context: CliContext): void {
     .option("--no-content-based-deduplication", "stop deduplicating by message body")
     .option("--remove-dead-letter", "stop using the --dead-letter-queue");
   addJobAttributeOptions(command, true);
-  addClusterOptions(command, [
+  addClusterOptions(addYesOption(command), [
     "kqueuey queue set orders --visibility-timeout 2m",
     "kqueuey queue set orders --attempts 10",
     "kqueuey queue set orders emails --retention off",
@@ -64,6 +61,9 @@ export function addQueueSet(parent: Command, context: CliContext): void {
       // A stray word counts as a queue name, so no queue changes unless all of them exist.
       if (names.length > 1)
         for (const name of names) await client.describeQueue(name, { signal: context.signal });
+      const retentionMs = changesOf(options).retentionMs ?? 0;
+      if (retentionMs !== 0)
+        await confirmRetention(context, client, options, { queues: names, retentionMs });
       for (const name of names) await setQueue(context, client, name, options);
     });
   });

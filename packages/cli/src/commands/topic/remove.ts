@@ -2,10 +2,8 @@
 import { formatCopies } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { addClusterOptions, print, withClient } from "../../cluster/cluster-command.ts";
-import { ignoreMissingTopic } from "../../cluster/topic-lists.ts";
 import type { CliContext } from "../../environment.ts";
-import { formatCount } from "../../render/table.ts";
-import { addYesOption, type ConfirmOptions, confirmOnCluster } from "../queue/confirm.ts";
+import { addYesOption, type ConfirmOptions, confirmRemoval } from "../queue/confirm.ts";
 
 /** Registers `kqueuey topic unsubscribe`. */
 export function addTopicUnsubscribe(parent: Command, context: CliContext): void {
@@ -20,14 +18,10 @@ export function addTopicUnsubscribe(parent: Command, context: CliContext): void 
     .argument("<queue>", "queue name");
   addClusterOptions(addYesOption(command), ["kqueuey topic unsubscribe orders billing"]).action(
     async (topic: string, queue: string, options: ConfirmOptions) => {
-      await confirmOnCluster(
-        context,
-        options,
-        () => `unsubscribe queue ${queue} from topic ${topic}`,
-      );
-      const { changed } = await withClient(context, options, (client) =>
-        client.topic(topic).unsubscribe(queue, { signal }),
-      );
+      const { changed } = await withClient(context, options, async (client) => {
+        await confirmRemoval(context, client, options, { kind: "unsubscribe", topic, queue });
+        return client.topic(topic).unsubscribe(queue, { signal });
+      });
       const text = changed
         ? `unsubscribed queue ${queue} from topic ${topic}\n`
         : `queue ${queue} is not subscribed to topic ${topic}\n`;
@@ -51,16 +45,7 @@ export function addTopicDiscard(parent: Command, context: CliContext): void {
   addClusterOptions(addYesOption(command), ["kqueuey topic discard orders billing"]).action(
     async (topic: string, queue: string, options: ConfirmOptions) => {
       const { discarded } = await withClient(context, options, async (client) => {
-        await confirmOnCluster(context, options, async () => {
-          // A deleted topic has no description, but may still have a backlog.
-          const found = await client.describeTopic(topic, { signal }).catch(ignoreMissingTopic);
-          const counts =
-            found?.subscriptions.flatMap((each) =>
-              each.queue === queue ? (each.counts ?? []) : [],
-            ) ?? [];
-          const backlog = counts.reduce((sum, each) => sum + each.backlog, 0);
-          return `discard ${counts.length === 0 ? "the backlog" : formatCopies(backlog)} of topic ${topic} for queue ${queue}`;
-        });
+        await confirmRemoval(context, client, options, { kind: "discard", topic, queue });
         return client.topic(topic).discardBacklog(queue, { signal });
       });
       print(context, options, {
@@ -86,10 +71,7 @@ export function addTopicDelete(parent: Command, context: CliContext): void {
     "kqueuey topic delete orders --yes",
   ]).action(async (topic: string, options: ConfirmOptions) => {
     await withClient(context, options, async (client) => {
-      await confirmOnCluster(context, options, async () => {
-        const { subscriptionCount: count } = await client.describeTopic(topic, { signal });
-        return `delete topic ${topic} (${formatCount(count)} ${count === 1 ? "subscription" : "subscriptions"})`;
-      });
+      await confirmRemoval(context, client, options, { kind: "deleteTopic", topic });
       await client.deleteTopic(topic, { signal });
     });
     print(context, options, { json: { topic }, text: `deleted topic ${topic}\n` });

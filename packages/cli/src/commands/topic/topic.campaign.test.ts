@@ -117,13 +117,21 @@ test("a backlog shows in the topic and in its queue, and is discarded only after
     return "n";
   };
   const { cli } = await setUpBacklog({ isTyped: () => true, ask });
-  for (const line of ["discard orders slow", "unsubscribe orders slow", "delete orders"]) {
-    expect((await cli.run("topic", ...line.split(" "), "-e", "h:1")).code).toBe(130);
+  const kept = "Deletes 1 subscription. 2 waiting copies will still be delivered.";
+  for (const [line, effects] of [
+    ["discard orders slow", "Deletes 2 waiting copies."],
+    ["unsubscribe orders slow", kept],
+    ["delete orders", kept],
+  ] as const) {
+    expect(await cli.run("topic", ...line.split(" "), "-e", "h:1")).toMatchObject({
+      code: 130,
+      err: `${effects}\nnothing was changed\n`,
+    });
   }
   expect(prompts).toEqual([
-    "discard 2 copies of topic orders for queue slow on h:1? [y/N] ",
+    "discard the backlog of topic orders for queue slow on h:1? [y/N] ",
     "unsubscribe queue slow from topic orders on h:1? [y/N] ",
-    "delete topic orders (1 subscription) on h:1? [y/N] ",
+    "delete topic orders on h:1? [y/N] ",
   ]);
   expect((await cli.run("topic", "show", "orders")).out).toMatch(
     /^slow +full +1 +0 +0 +0 +2 +\ds +0$/m,

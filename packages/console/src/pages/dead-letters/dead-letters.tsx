@@ -1,115 +1,116 @@
 /** The dead letters tab of the queue page. */
-import { Toast } from "@base-ui/react/toast";
 import {
-  type DescribeQueueResponse,
-  defaultAttempts,
-  type MoveTask,
-  ownerOfManagedQueue,
-} from "@kqueuey/contract";
-import { type ReactNode, useCallback, useEffect, useRef, useState } from "react";
-import { queueApi } from "../../api/clients.ts";
+  type Amount,
+  countDeadLetters,
+  type DeadLetterLocation,
+  formatAmount,
+  locateDeadLetters,
+} from "@kqueuey/client/shared";
+import { type DescribeQueueResponse, ownerOfManagedQueue } from "@kqueuey/contract";
+import { type ReactNode, useCallback } from "react";
 import { needsTaskToRedrive, redriveDestinationOf } from "../../api/dead-letter.ts";
-import { startsWithDeadLetter } from "../../api/dead-letter-queues.ts";
 import { type Live, usePolling } from "../../api/live.ts";
-import { errorToastOf } from "../../api/problem.ts";
+import { readerOf } from "../../api/reader.ts";
 import { Icon } from "../../components/icon.tsx";
 import { IfMayChange } from "../../components/if-may-change.tsx";
 import { Link } from "../../components/link.tsx";
 import { Empty, LoadError, Loading } from "../../components/notice.tsx";
 import { useBulkChange } from "../../messages/bulk-change.ts";
-import { type Peek, type PeekControls, type PeekState, usePeek } from "../../messages/peek.ts";
+import { type Peek, type PeekControls, type PeekQuery, usePeek } from "../../messages/peek.ts";
 import { goTo } from "../../routes.ts";
-import { count, plural, timestamp } from "../../text/format.ts";
 import { LetterBrowser } from "./letter-browser.tsx";
 import { useLetterFilter } from "./letter-filter.ts";
 import { scopeOf, wholeQueueScope } from "./letter-scope.ts";
 import { PurgeDeadLetters, PurgeHint } from "./purge-dead-letters.tsx";
 import { RedriveDeadLetters } from "./redrive-dead-letters.tsx";
+import { NewestTask, type RedriveTask, useRedriveTasks } from "./redrive-tasks.tsx";
 import { scanDeadLetters } from "./scan.ts";
 
 interface DeadLettersProps {
   readonly description: DescribeQueueResponse;
-  /** The number of messages in the queue's dead-letter queue, according to the statistics. */
-  readonly reported: number | undefined;
   readonly onChange: () => void;
 }
 
+/** Locating and counting dead letters can take many calls. */
+const RECOUNT_MS = 15_000;
+
 /** Lists a queue's dead letters, and offers to redrive, delete or purge them. */
-export function DeadLetters(props: DeadLettersProps): ReactNode {
-  const { description, reported = 0 } = props;
-  const isStore = useIsNamedDeadLetterQueue(description) && reported === 0;
-  const target = isStore ? undefined : description.attributes?.deadLetter?.queue;
-  return <DeadLettersIn key={target} {...props} target={target} />;
+export function DeadLetters({ description, onChange }: DeadLettersProps): ReactNode {
+  const { queue } = description;
+  const locate = useCallback(
+    async (signal: AbortSignal) => ({ location: await locateDeadLetters(readerOf(signal), queue) }),
+    [queue],
+  );
+  const { value, problem, refresh } = usePolling(locate, RECOUNT_MS);
+  if (value === undefined) return <Loading text="Loading messages …" problem={problem} />;
+  const { location } = value;
+  if (location === undefined) return <NoDeadLetters queue={queue} />;
+  const onAnyChange = (): void => {
+    refresh();
+    onChange();
+  };
+  return <DeadLettersIn key={location.store} queue={queue} {...location} onChange={onAnyChange} />;
 }
 
-/**
- * Whether a queue with the default attempts has been seen to hold the dead letters of others. A user creates such a
- * queue without options, so its attributes do not tell.
- */
-function useIsNamedDeadLetterQueue(description: DescribeQueueResponse): boolean {
-  const { queue, attributes, available, inFlight, delayed } = description;
-  const hasDefaultAttempts = attributes?.jobs?.attempts === defaultAttempts(false);
-  const hasMessages = available + inFlight + delayed > 0;
-  const [found, setFound] = useState<string>();
-  useEffect(() => {
-    if (!hasDefaultAttempts || !hasMessages) return;
-    const ending = new AbortController();
-    startsWithDeadLetter(queue, ending.signal).then(
-      (isDeadLetter) => isDeadLetter && setFound(queue),
-      // The list below reports why the messages cannot be read.
-      () => undefined,
-    );
-    return () => ending.abort();
-  }, [queue, hasDefaultAttempts, hasMessages]);
-  return found === queue;
+function NoDeadLetters({ queue }: { readonly queue: string }): ReactNode {
+  return (
+    <Empty title="This queue keeps no dead letters">
+      <p>
+        Failed messages are redelivered without a limit. Set a number of attempts to collect them
+        instead.
+      </p>
+      <button
+        type="button"
+        className="button"
+        onClick={() => goTo({ page: "queue", queue, tab: "settings" })}
+      >
+        Settings
+      </button>
+    </Empty>
+  );
 }
 
-/** `target` is the queue that stores the dead letters, or undefined if that is the described queue itself. */
-function DeadLettersIn(
-  props: DeadLettersProps & { readonly target: string | undefined },
-): ReactNode {
-  const { description, reported = 0, onChange, target } = props;
-  const { queue, available, inFlight, delayed } = description;
-  // A queue without a dead-letter queue may itself be the dead-letter queue of others.
-  const state = target === undefined ? "all" : "dead_letters";
-  const peeking = usePeek(queue, state, scanDeadLetters);
+interface DeadLettersInProps extends DeadLetterLocation {
+  /** The queue whose page this is. */
+  readonly queue: string;
+  readonly onChange: () => void;
+}
+
+function DeadLettersIn({ queue, store, source, onChange }: DeadLettersInProps): ReactNode {
+  const query = {
+    queue: source ?? store,
+    state: source === undefined ? "all" : "dead_letters",
+  } as const;
+  const peeking = usePeek(query.queue, query.state, scanDeadLetters);
   const { peek, problem } = peeking;
-  const tasks = useMoveTasks(target ?? queue, target && queue, peeking.again);
-  // A dead-letter queue that the user has just emptied must not turn into an ordinary queue.
-  const [hadLetters, setHadLetters] = useState(false);
+  const tasks = useRedriveTasks(store, source, peeking.again);
+  const countAll = useCallback(
+    async (signal: AbortSignal) =>
+      peek?.nextAfter === undefined
+        ? undefined
+        : await countDeadLetters(readerOf(signal), {
+            store,
+            ...(source !== undefined && { source }),
+          }),
+    [peek, store, source],
+  );
+  const counted = usePolling(countAll, RECOUNT_MS);
   if (peek === undefined) return <Loading text="Loading messages …" problem={problem} />;
-  const loaded = peek.messages.length;
-  if (loaded > 0 && !hadLetters) setHadLetters(true);
-  if (loaded === 0 && !hadLetters && target === undefined && !tasks.value?.length) {
-    return (
-      <Empty title="This queue keeps no dead letters">
-        <p>
-          Failed messages are redelivered without a limit. Set a number of attempts to collect them
-          instead.
-        </p>
-        <button
-          type="button"
-          className="button"
-          onClick={() => goTo({ page: "queue", queue, tab: "settings" })}
-        >
-          Settings
-        </button>
-      </Empty>
-    );
-  }
-  const stored = target === undefined ? available + inFlight + delayed : reported;
+  const total =
+    peek.nextAfter === undefined ? { count: peek.messages.length, isExact: true } : counted.value;
+  if (total === undefined) return <Loading text="Counting messages …" problem={counted.problem} />;
   return (
     <DeadLetterList
       peeking={peeking}
       peek={peek}
-      state={state}
-      total={peek.nextAfter === undefined ? loaded : Math.max(loaded, stored)}
+      query={query}
+      total={total}
       onChange={() => {
         peeking.again();
         onChange();
       }}
       tasks={tasks}
-      where={target ?? queue}
+      where={store}
       queue={queue}
     />
   );
@@ -118,19 +119,19 @@ function DeadLettersIn(
 interface DeadLetterListProps {
   readonly peeking: PeekControls;
   readonly peek: Peek;
-  readonly state: PeekState;
+  readonly query: Pick<PeekQuery, "queue" | "state">;
   /** The number of dead letters, including those that are not loaded. */
-  readonly total: number;
+  readonly total: Amount;
   readonly onChange: () => void;
-  readonly tasks: Live<readonly MoveTask[]>;
+  readonly tasks: Live<readonly RedriveTask[]>;
   readonly where: string;
   /** The queue whose page this is. */
   readonly queue: string;
 }
 
 function DeadLetterList(props: DeadLetterListProps): ReactNode {
-  const { peeking, peek, state, total, tasks, where, queue, onChange } = props;
-  const filter = useLetterFilter(queue, state, peek);
+  const { peeking, peek, query, total, tasks, where, queue, onChange } = props;
+  const filter = useLetterFilter(query.queue, query.state, peek);
   const bulk = useBulkChange(onChange);
   const { problem } = peeking;
   const isMoving = tasks.value?.some(({ status }) => status === "running") === true;
@@ -144,7 +145,8 @@ function DeadLetterList(props: DeadLetterListProps): ReactNode {
     <section className="panel" aria-label="Dead letters">
       <div className="panel__head">
         <p>
-          <strong>{plural(total, "dead letter")}</strong> <Location queue={queue} where={where} />
+          <strong>{formatAmount(total, "dead letter")}</strong>{" "}
+          <Location queue={queue} where={where} />
         </p>
         <div className="buttons">
           <button
@@ -161,7 +163,7 @@ function DeadLetterList(props: DeadLetterListProps): ReactNode {
               {...action}
               where={where}
               destination={needsTask ? redriveDestinationOf(listed) : undefined}
-              scope={needsTask ? wholeQueueScope(where, total) : scope}
+              scope={needsTask ? wholeQueueScope(total) : scope}
               isDisabled={isDisabled || isMoving}
               onTaskStarted={tasks.refresh}
             />
@@ -171,14 +173,14 @@ function DeadLetterList(props: DeadLetterListProps): ReactNode {
           </IfMayChange>
         </div>
       </div>
-      <Tasks tasks={tasks.value ?? []} where={where} onChange={tasks.refresh} />
+      <NewestTask tasks={tasks} store={where} />
       {problem !== undefined && <LoadError problem={problem} />}
       {peek.messages.length === 0 && peek.nextAfter === undefined ? (
         <Empty title="No dead letters" />
       ) : (
         <LetterBrowser peeking={peeking} peek={peek} filter={filter} bulk={bulk} />
       )}
-      {total > 0 && <PurgeHint queue={queue} holder={where} />}
+      {total.count > 0 && <PurgeHint queue={queue} holder={where} />}
     </section>
   );
 }
@@ -192,81 +194,5 @@ function Location({ queue, where }: Pick<DeadLetterListProps, "queue" | "where">
     <>
       in <Link to={{ page: "queue", queue: where, tab: "now" }}>{where}</Link>
     </>
-  );
-}
-
-/** Polls the queue's move tasks that concern `source`, newest first. It calls `onMoved` when one starts or ends. */
-function useMoveTasks(
-  queue: string,
-  source: string | undefined,
-  onMoved: () => void,
-): Live<readonly MoveTask[]> {
-  const lastProgress = useRef<string>(undefined);
-  const load = useCallback(
-    async (signal: AbortSignal) => {
-      const { tasks } = await queueApi.listMoveTasks({ queue, source }, { signal });
-      const moved = tasks.map(({ taskId, status }) => `${taskId} ${status}`).join();
-      if (lastProgress.current !== undefined && lastProgress.current !== moved) onMoved();
-      lastProgress.current = moved;
-      return tasks;
-    },
-    [queue, source, onMoved],
-  );
-  return usePolling(load);
-}
-
-const FAILURES: Readonly<Record<string, string>> = {
-  "no-source": "a message has no source queue",
-  "queue-gone": "a queue was deleted",
-  "too-long": "it took longer than 36 hours",
-};
-
-interface TasksProps {
-  readonly tasks: readonly MoveTask[];
-  readonly where: string;
-  readonly onChange: () => void;
-}
-
-/** Shows the newest move task and its progress. */
-function Tasks({ tasks, where, onChange }: TasksProps): ReactNode {
-  const toasts = Toast.useToastManager();
-  const [task] = tasks;
-  if (task === undefined) return null;
-  const { status, failure, taskId, startedAtMs } = task;
-  const moved = Number(task.moved);
-  const skipped = Number(task.skipped);
-  const toMove = Math.max(moved, Number(task.toMove));
-  const cancel = async (): Promise<void> => {
-    try {
-      await queueApi.cancelMoveTask({ queue: where, taskId });
-    } catch (error) {
-      toasts.add(errorToastOf(error, "Redrive not cancelled"));
-    }
-    onChange();
-  };
-  const statusTexts: Readonly<Record<string, string>> = {
-    running: `Redriving: ${count(moved)} of ${count(toMove)}`,
-    completed: `Redrive completed: ${count(moved)} moved`,
-    cancelled: `Redrive cancelled after ${count(moved)} of ${count(toMove)}`,
-    failed: `Redrive failed after ${count(moved)} of ${count(toMove)}: ${FAILURES[failure] ?? failure}`,
-  };
-  return (
-    <div className="task">
-      <p>
-        {statusTexts[status] ?? status}
-        {skipped > 0 && `; ${count(skipped)} skipped because of occupied slots in the destination`}{" "}
-        <span className="quiet">started {timestamp(Number(startedAtMs))}</span>
-      </p>
-      {status === "running" && (
-        <>
-          <progress max={Math.max(1, toMove)} value={moved} aria-label="Messages moved" />
-          <IfMayChange>
-            <button type="button" className="button" onClick={() => void cancel()}>
-              Cancel
-            </button>
-          </IfMayChange>
-        </>
-      )}
-    </div>
   );
 }

@@ -1,4 +1,4 @@
-/** Leads to the dead letters that remain after a queue has lost its attempts or gained a named dead-letter queue. */
+/** Leads to the dead letters that remain after a queue has gained a named dead-letter queue. */
 import { type DescribeQueueResponse, managedQueueNameOf } from "@kqueuey/contract";
 import { type ReactNode, useCallback } from "react";
 import { inspectApi } from "../../api/clients.ts";
@@ -15,11 +15,12 @@ export function EarlierDeadLetters({
   readonly description: DescribeQueueResponse;
 }): ReactNode {
   const holder = managedQueueNameOf(description.queue);
-  const isInUse = description.attributes?.deadLetter?.queue === holder;
+  // Unless the queue has a named dead-letter queue, the tab itself lists them.
+  const isListed = (description.attributes?.deadLetter?.queue ?? holder) === holder;
   const load = useCallback(
     async (signal: AbortSignal) =>
-      isInUse ? undefined : await inspectApi.listQueueStats({ queues: [holder] }, { signal }),
-    [holder, isInUse],
+      isListed ? undefined : await inspectApi.listQueueStats({ queues: [holder] }, { signal }),
+    [holder, isListed],
   );
   const total = usePolling(load, REFRESH_MS).value?.queues[0]?.available ?? 0;
   if (total === 0) return null;

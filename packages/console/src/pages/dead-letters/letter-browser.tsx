@@ -8,8 +8,7 @@ import { PartlySearched } from "../../messages/partly-searched.tsx";
 import type { Peek, PeekControls } from "../../messages/peek.ts";
 import { BulkProgress, SelectableList } from "../../messages/selectable-list.tsx";
 import { count, plural } from "../../text/format.ts";
-import type { LetterFilter } from "./letter-filter.ts";
-import type { ReasonGroup } from "./scan.ts";
+import type { LetterFilter, LetterGroup } from "./letter-filter.ts";
 
 const REASONS_SHOWN = 6;
 
@@ -48,7 +47,11 @@ export function LetterBrowser({ peeking, peek, filter, bulk }: LetterBrowserProp
       <div>
         {listed.length === 0 ? (
           !isSearching &&
-          problem === undefined && <Empty title="No dead letter matches the search" />
+          problem === undefined && (
+            <Empty
+              title={`No dead letter matches the ${chosen === undefined ? "search" : "filters"}`}
+            />
+          )
         ) : (
           <SelectableList {...peek} messages={listed} actions={["redrive", "delete"]} bulk={bulk} />
         )}
@@ -58,8 +61,8 @@ export function LetterBrowser({ peeking, peek, filter, bulk }: LetterBrowserProp
 }
 
 interface ReasonsProps {
-  readonly groups: readonly ReasonGroup[];
-  readonly chosen: ReasonGroup | undefined;
+  readonly groups: readonly LetterGroup[];
+  readonly chosen: LetterGroup | undefined;
   readonly onChoose: (reason: string | undefined) => void;
 }
 

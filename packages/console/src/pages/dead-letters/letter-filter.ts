@@ -1,17 +1,22 @@
 /** Narrows the loaded dead letters by a search and a failure reason. The list and its actions share the result. */
+import { groupByReason, type ReasonGroup } from "@kqueuey/client/shared";
 import type { PeekedMessage } from "@kqueuey/contract";
 import { useEffect, useMemo, useState } from "react";
+import { failureOf } from "../../api/dead-letter.ts";
 import { type Problem, problemOf } from "../../api/problem.ts";
 import { useDebounced } from "../../components/search-field.tsx";
 import type { Peek, PeekState } from "../../messages/peek.ts";
-import { groupByReason, type LetterMatches, type ReasonGroup, searchLetters } from "./scan.ts";
+import { type LetterMatches, searchLetters } from "./scan.ts";
+
+/** The dead letters that failed for one reason. */
+export type LetterGroup = ReasonGroup<PeekedMessage>;
 
 /** The filters and the dead letters that pass them. */
 export interface LetterFilter {
   readonly typed: string;
   readonly setTyped: (text: string) => void;
-  readonly groups: readonly ReasonGroup[];
-  readonly chosen: ReasonGroup | undefined;
+  readonly groups: readonly LetterGroup[];
+  readonly chosen: LetterGroup | undefined;
   readonly setReason: (reason: string | undefined) => void;
   readonly listed: readonly PeekedMessage[];
   readonly isFiltered: boolean;
@@ -53,7 +58,12 @@ export function useLetterFilter(queue: string, state: PeekState, peek: Peek): Le
     () => peek.messages.filter(({ messageId }) => result?.ids.has(messageId) ?? true),
     [peek, result],
   );
-  const groups = useMemo(() => groupByReason(found), [found]);
+  const groups = useMemo(() => {
+    const present = groupByReason(found, failureOf);
+    // A chosen reason stays even without dead letters, because dropping it would widen the list and its actions.
+    const isMissing = reason !== undefined && !present.some((group) => group.reason === reason);
+    return isMissing ? [...present, { reason, letters: [] }] : present;
+  }, [found, reason]);
   const chosen = groups.find((group) => group.reason === reason);
   return {
     typed,

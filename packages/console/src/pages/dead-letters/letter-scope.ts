@@ -3,7 +3,7 @@
  * that a filter hides, or that has arrived since the list was loaded, is left alone. Only an unfiltered list that is
  * too long to load stands for the whole queue, and the confirmation then says so.
  */
-import { ownerOfManagedQueue } from "@kqueuey/contract";
+import { type Amount, formatAmount } from "@kqueuey/client/shared";
 import type { Peek } from "../../messages/peek.ts";
 import { plural } from "../../text/format.ts";
 import type { LetterFilter } from "./letter-filter.ts";
@@ -22,9 +22,9 @@ export interface LetterScope {
 export function scopeOf(
   peek: Peek,
   { listed, isFiltered }: LetterFilter,
-  total: number,
+  total: Amount,
 ): LetterScope {
-  if (!isFiltered && peek.nextAfter !== undefined) return wholeQueueScope(peek.queue, total);
+  if (!isFiltered && peek.nextAfter !== undefined) return wholeQueueScope(total);
   return {
     ids: listed.map(({ messageId }) => messageId),
     amount: plural(listed.length, "dead letter"),
@@ -32,11 +32,11 @@ export function scopeOf(
   };
 }
 
-/** Returns the scope of an action that the cluster performs on all dead letters. `holder` may be a shared queue. */
-export function wholeQueueScope(holder: string, total: number): LetterScope {
+/** Returns the scope of an action that the cluster performs on all dead letters. */
+export function wholeQueueScope(total: Amount): LetterScope {
   return {
     ids: undefined,
-    amount: `${ownerOfManagedQueue(holder) === undefined ? "up to " : ""}${plural(total, "dead letter")}`,
+    amount: formatAmount(total, "dead letter"),
     text: "This applies to all dead letters, including those that are not loaded.",
   };
 }

@@ -2,8 +2,8 @@
  * Checks that all dead letters in a queue have the same source before they are redriven to that source. The page shows
  * only the first messages, but a redrive moves all of them.
  */
+import { sourceOf } from "@kqueuey/client/shared";
 import { inspectApi } from "../../api/clients.ts";
-import { sourceOf } from "../../api/dead-letter.ts";
 
 const PAGE_SIZE = 100;
 /** Limits the check to 10,000 messages, because more would take too long. */

@@ -1,15 +1,14 @@
 /** The action buttons and menu of the queue page. */
 import { Menu } from "@base-ui/react/menu";
 import { Toast } from "@base-ui/react/toast";
-import { type DescribeQueueResponse, managedQueueNameOf } from "@kqueuey/contract";
+import type { DescribeQueueResponse } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
 import { queueApi } from "../../api/clients.ts";
 import { errorToastOf } from "../../api/problem.ts";
 import { ActionMenu, MenuItem } from "../../components/action-menu.tsx";
-import { ConfirmByName } from "../../components/confirm-by-name.tsx";
+import { ConfirmRemoval } from "../../components/confirm-removal.tsx";
 import { Icon } from "../../components/icon.tsx";
 import { goTo } from "../../routes.ts";
-import { plural } from "../../text/format.ts";
 import { SendMessage } from "./send-message.tsx";
 
 interface ActionsProps {
@@ -23,12 +22,7 @@ type Open = "send" | "purge" | "delete" | undefined;
 export function Actions({ description, onChange }: ActionsProps): ReactNode {
   const [open, setOpen] = useState<Open>();
   const toasts = Toast.useToastManager();
-  const { queue, available, inFlight, delayed, attributes } = description;
-  const messages = plural(available + inFlight + delayed, "message");
-  const letters =
-    attributes?.deadLetter?.queue === managedQueueNameOf(queue)
-      ? ", and also its dead letters"
-      : "";
+  const { queue } = description;
   const isPaused = description.pausedAtMs !== undefined;
   const close = (): void => setOpen(undefined);
 
@@ -75,32 +69,36 @@ export function Actions({ description, onChange }: ActionsProps): ReactNode {
         onClose={close}
         onSent={onChange}
       />
-      <ConfirmByName
-        isOpen={open === "purge"}
-        onClose={close}
-        name={queue}
-        title={`Purge ${queue}`}
-        text={`Deletes every message in the queue, including those in flight and those that a search hides. It now has ${messages}. The queue itself is kept.`}
-        action="Purge queue"
-        onConfirm={async () => {
-          await queueApi.purgeQueue({ queue });
-          toasts.add({ title: `${queue} purged` });
-          onChange();
-        }}
-      />
-      <ConfirmByName
-        isOpen={open === "delete"}
-        onClose={close}
-        name={queue}
-        title={`Delete ${queue}`}
-        text={`Deletes the queue with its ${messages}${letters}. Producers and workers then get errors.`}
-        action="Delete queue"
-        onConfirm={async () => {
-          await queueApi.deleteQueue({ queue });
-          toasts.add({ title: `${queue} deleted` });
-          goTo({ page: "queues" });
-        }}
-      />
+      {open === "purge" && (
+        <ConfirmRemoval
+          removal={{ kind: "purgeQueue", queue }}
+          onClose={close}
+          name={queue}
+          title={`Purge ${queue}`}
+          note="A search does not limit the purge."
+          action="Purge queue"
+          onConfirm={async () => {
+            await queueApi.purgeQueue({ queue });
+            toasts.add({ title: `${queue} purged` });
+            onChange();
+          }}
+        />
+      )}
+      {open === "delete" && (
+        <ConfirmRemoval
+          removal={{ kind: "deleteQueue", queue }}
+          onClose={close}
+          name={queue}
+          title={`Delete ${queue}`}
+          note="Producers and workers then get errors."
+          action="Delete queue"
+          onConfirm={async () => {
+            await queueApi.deleteQueue({ queue });
+            toasts.add({ title: `${queue} deleted` });
+            goTo({ page: "queues" });
+          }}
+        />
+      )}
     </>
   );
 }

@@ -1,5 +1,6 @@
 /** The console's page for one queue. */
 import { Tabs } from "@base-ui/react/tabs";
+import type { Amount } from "@kqueuey/client/shared";
 import {
   isFifoQueueName,
   type ListQueueStatsResponse,
@@ -10,6 +11,7 @@ import { type ReactNode, useCallback } from "react";
 import { inspectApi, NO_TIMEOUT, queueApi } from "../../api/clients.ts";
 import { deadLetterQueuesOf } from "../../api/dead-letter-queues.ts";
 import { useStream } from "../../api/live.ts";
+import { formatBound, useOwnDeadLetters } from "../../api/own-dead-letters.ts";
 import { useWorkerLists } from "../../api/worker-lists.ts";
 import { Link } from "../../components/link.tsx";
 import { Loading, Notices } from "../../components/notice.tsx";
@@ -55,6 +57,7 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
   const { value, problem, refresh } = useStream(watch, read);
   const needsWorkers = tab === "now" || value?.stats.some(mayNeedDiagnosis);
   const workers = useWorkerLists(needsWorkers ? [queue] : [], WORKERS_EVERY_MS, value?.stats);
+  const deadLettersOf = useOwnDeadLetters(value?.stats ?? []);
   const above = <Link to={{ page: "queues" }}>Queues</Link>;
   if (value === undefined) {
     return (
@@ -64,7 +67,7 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
     );
   }
   const { description } = value;
-  const deadLetters = value.stats[0]?.deadLetters;
+  const deadLetters = value.stats[0] && deadLettersOf(value.stats[0]);
   const isPaused = description.pausedAtMs !== undefined;
   const marks = (
     <>
@@ -89,7 +92,7 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
         </Tabs.Panel>
         <Tabs.Panel value="dead-letters">
           <EarlierDeadLetters description={description} />
-          <DeadLetters description={description} reported={deadLetters} onChange={refresh} />
+          <DeadLetters description={description} onChange={refresh} />
         </Tabs.Panel>
         <Tabs.Panel value="schedules">
           <Schedules description={description} onChange={refresh} />
@@ -104,23 +107,29 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
 
 interface TabListProps {
   readonly current: QueueTab;
-  readonly deadLetters: number | undefined;
+  readonly deadLetters: Amount | undefined;
   readonly schedules: number | undefined;
 }
 
 /** A queue without schedules has no tab for them, and its actions menu leads there instead. */
-function TabList({ current, deadLetters = 0, schedules = 0 }: TabListProps): ReactNode {
-  const counts: Partial<Record<QueueTab, number>> = { "dead-letters": deadLetters, schedules };
+function TabList({ current, deadLetters, schedules = 0 }: TabListProps): ReactNode {
+  const counts: Partial<Record<QueueTab, Amount | undefined>> = {
+    "dead-letters": deadLetters,
+    schedules: { count: schedules, isExact: true },
+  };
   const tabs = QUEUE_TABS.filter(
     (name) => name !== "schedules" || name === current || schedules > 0,
   );
   return (
     <Tabs.List className="tabs">
       {tabs.map((name) => {
-        const total = counts[name] ?? 0;
+        const total = counts[name];
         return (
           <Tabs.Tab key={name} value={name} className="tab">
-            {TAB_NAMES[name]} {total > 0 && <span className="tag">{shortCount(total)}</span>}
+            {TAB_NAMES[name]}{" "}
+            {total !== undefined && total.count > 0 && (
+              <span className="tag">{formatBound(total, shortCount)}</span>
+            )}
           </Tabs.Tab>
         );
       })}

@@ -13,8 +13,6 @@ interface CreateQueueProps {
   readonly onClose: () => void;
 }
 
-const NEW_FIFO = { deduplicationScope: "queue", contentBasedDeduplication: true };
-
 /** Creates a queue and then navigates to its page. */
 export function CreateQueue({ isOpen, onClose }: CreateQueueProps): ReactNode {
   const toasts = Toast.useToastManager();
@@ -22,7 +20,10 @@ export function CreateQueue({ isOpen, onClose }: CreateQueueProps): ReactNode {
     const name = textIn(form, "name").trim();
     if (name === "") return "Enter a queue name.";
     const queue = form.get("fifo") !== null && !isFifoQueueName(name) ? `${name}.fifo` : name;
-    const fifo = isFifoQueueName(queue) ? NEW_FIFO : undefined;
+    const contentBasedDeduplication = form.get("by-body") !== null;
+    const fifo = isFifoQueueName(queue)
+      ? { deduplicationScope: "queue", contentBasedDeduplication }
+      : undefined;
     const attributes = attributesIn(form, undefined, fifo);
     if (typeof attributes === "string") return attributes;
     const { created } = await queueApi.createQueue({
@@ -69,9 +70,20 @@ function Fields(): ReactNode {
         />
         <span>
           FIFO
-          <small>Messages of one group are delivered in order, and duplicates are dropped.</small>
+          <small>Messages of one group are delivered in order.</small>
         </span>
       </label>
+      {(isFifo || hasFifoName) && (
+        <label className="check">
+          <input type="checkbox" name="by-body" />
+          <span>
+            Deduplicate by body
+            <small>
+              Drops a message whose body was sent in the last five minutes, in any group.
+            </small>
+          </span>
+        </label>
+      )}
       <details className="more">
         <summary>Timeouts, attempts and partitions</summary>
         <div className="form__fields">

@@ -1,6 +1,8 @@
 /** The table of queues. It renders only the rows near the viewport, so it stays fast with thousands of queues. */
+import { type Amount, formatAmount } from "@kqueuey/client/shared";
 import type { QueueStats } from "@kqueuey/contract";
 import type { ReactNode } from "react";
+import { formatBound, useOwnDeadLetters } from "../../api/own-dead-letters.ts";
 import { FailureRate } from "../../components/failure-rate.tsx";
 import { Icon } from "../../components/icon.tsx";
 import { Link } from "../../components/link.tsx";
@@ -8,7 +10,7 @@ import { Sparkline } from "../../components/sparkline.tsx";
 import { failedPercentOf } from "../../stats/failure-rate.ts";
 import { samplesOf } from "../../stats/samples.ts";
 import { useStore } from "../../store.ts";
-import { age, count, plural, rate, shortCount } from "../../text/format.ts";
+import { age, count, rate, shortCount } from "../../text/format.ts";
 import { type QueueList, type Sort, view } from "./queue-list.ts";
 import type { RowWindow } from "./row-window.ts";
 
@@ -23,7 +25,7 @@ interface Column {
   readonly isExtra?: boolean;
   /** Whether the heading or the values need more than the usual width. */
   readonly isWide?: boolean;
-  readonly of: (queue: QueueStats) => ReactNode;
+  readonly of: (queue: QueueStats, deadLetters: Amount) => ReactNode;
 }
 
 const COLUMNS: readonly Column[] = [
@@ -58,7 +60,8 @@ const COLUMNS: readonly Column[] = [
     name: "Dead letters",
     isWide: true,
     isExtra: true,
-    of: (queue) => (queue.deadLetterQueue === undefined ? "" : shortCount(queue.deadLetters)),
+    of: (queue, deadLetters) =>
+      queue.deadLetterQueue === undefined ? "" : formatBound(deadLetters, shortCount),
   },
   { name: "Workers", isExtra: true, of: (queue) => count(queue.workers) },
 ];
@@ -74,6 +77,7 @@ export function QueueTable({ list, drawn }: QueueTableProps): ReactNode {
   const first = Math.min(drawn.first, Math.max(0, found - drawn.count));
   const last = Math.min(found, first + drawn.count);
   const indexes = Array.from({ length: last - first }, (_, index) => first + index);
+  const deadLettersOf = useOwnDeadLetters(indexes.flatMap((index) => rows.get(index) ?? []));
   return (
     <table className="table" aria-rowcount={found + 1}>
       <thead>
@@ -88,7 +92,12 @@ export function QueueTable({ list, drawn }: QueueTableProps): ReactNode {
       <tbody>
         <Gap rows={first} />
         {indexes.map((rowIndex) => (
-          <Row key={rowIndex} rowIndex={rowIndex} queue={rows.get(rowIndex)} />
+          <Row
+            key={rowIndex}
+            rowIndex={rowIndex}
+            queue={rows.get(rowIndex)}
+            deadLettersOf={deadLettersOf}
+          />
         ))}
         <Gap rows={found - last} />
       </tbody>
@@ -127,9 +136,11 @@ function Head(column: Omit<Column, "of">): ReactNode {
 function Row({
   rowIndex,
   queue,
+  deadLettersOf,
 }: {
   readonly rowIndex: number;
   readonly queue: QueueStats | undefined;
+  readonly deadLettersOf: (queue: QueueStats) => Amount;
 }): ReactNode {
   if (queue === undefined) {
     return (
@@ -138,6 +149,7 @@ function Row({
       </tr>
     );
   }
+  const deadLetters = deadLettersOf(queue);
   return (
     <tr aria-rowindex={rowIndex + 2}>
       <td className="table__name">
@@ -145,12 +157,12 @@ function Row({
           {queue.queue}
         </Link>
         {queue.isPaused && <span className="tag tag--warn">paused</span>}
-        {queue.deadLetters > 0 && (
-          <span className="table__dead">{plural(queue.deadLetters, "dead letter")}</span>
+        {deadLetters.count > 0 && (
+          <span className="table__dead">{formatAmount(deadLetters, "dead letter")}</span>
         )}
       </td>
       {COLUMNS.map((column) => {
-        const text = column.of(queue);
+        const text = column.of(queue, deadLetters);
         return (
           <td
             key={column.name}

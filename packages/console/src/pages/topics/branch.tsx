@@ -1,17 +1,18 @@
 /** One subscription in the drawing of a topic: its filter, its rate, and its queue with the counts. */
+import { type Amount, formatAmount } from "@kqueuey/client/shared";
 import type { Subscription, SubscriptionCounts } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { ActionMenu, MenuItem } from "../../components/action-menu.tsx";
 import { FilterText } from "../../components/filter-text.tsx";
 import { IfMayChange } from "../../components/if-may-change.tsx";
 import { Link } from "../../components/link.tsx";
-import { duration, plural, rate, sentence, shortCount } from "../../text/format.ts";
+import { duration, rate, sentence, shortCount } from "../../text/format.ts";
 import type { TopicAction } from "./topic-dialog.tsx";
 
 interface BranchProps {
   readonly subscription: Subscription;
   /** The number of dead letters of the subscribed queue. */
-  readonly deadLetters: number;
+  readonly deadLetters: Amount | undefined;
   /** Why the message that is being tried does not match. It is empty for a match, and undefined without a message. */
   readonly reasons: readonly string[] | undefined;
   readonly onAction: (action: TopicAction) => void;
@@ -63,9 +64,9 @@ function Target({
           <Link to={{ page: "queue", queue, tab: "now" }}>{queue}</Link>
         )}
         {state !== "ok" && <span className="tag tag--warn">{state}</span>}
-        {deadLetters > 0 && (
+        {deadLetters !== undefined && deadLetters.count > 0 && (
           <Link to={{ page: "queue", queue, tab: "dead-letters" }} className="tag tag--dead">
-            {plural(deadLetters, "dead letter")}
+            {formatAmount(deadLetters, "dead letter")}
           </Link>
         )}
         {counts && matchesNothing(counts) && (

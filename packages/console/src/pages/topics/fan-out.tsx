@@ -65,7 +65,7 @@ export function FanOut(props: FanOutProps): ReactNode {
             <Branch
               key={key}
               subscription={subscription}
-              deadLetters={subscribers?.get(subscription.queue)?.deadLetters ?? 0}
+              deadLetters={subscribers?.get(subscription.queue)}
               reasons={reasons}
               onAction={onAction}
             />

@@ -1,4 +1,5 @@
 /** Streams the statistics of a topic's subscribed queues, which hold the copies that their workers have failed on. */
+import type { Amount } from "@kqueuey/client/shared";
 import {
   type ListQueueStatsResponse,
   type QueueStats,
@@ -8,9 +9,10 @@ import {
 import { useCallback } from "react";
 import { inspectApi, NO_TIMEOUT } from "../../api/clients.ts";
 import { useStream } from "../../api/live.ts";
+import { useOwnDeadLetters } from "../../api/own-dead-letters.ts";
 
-/** The statistics of the subscribed queues that the access key may see, by name. */
-export type SubscriberStats = ReadonlyMap<string, QueueStats>;
+/** The number of dead letters of each subscribed queue that the access key may see, by name. */
+export type SubscriberStats = ReadonlyMap<string, Amount>;
 
 const QUEUES_MAX = RELAXED_LIMITS.listLimit.max;
 
@@ -33,18 +35,21 @@ export function useSubscriberStats(
     },
     [names],
   );
-  const { value } = useStream(watch, byName);
-  return names === "" ? undefined : value;
+  const { value } = useStream(watch, queuesOf);
+  const deadLettersOf = useOwnDeadLetters(value ?? []);
+  if (names === "" || value === undefined) return undefined;
+  return new Map(value.map((stats) => [stats.queue, deadLettersOf(stats)]));
 }
 
-/** Adds up the dead letters. A dead-letter queue that several subscribers share counts once. */
-export function totalDeadLetters(subscribers: SubscriberStats): number {
-  const sizes = new Map(
-    [...subscribers.values()].map((each) => [each.deadLetterQueue, each.deadLetters]),
-  );
-  return [...sizes.values()].reduce((sum, size) => sum + size, 0);
+/** Adds up the dead letters of the subscribed queues. */
+export function totalDeadLetters(subscribers: SubscriberStats): Amount {
+  const amounts = [...subscribers.values()];
+  return {
+    count: amounts.reduce((sum, { count }) => sum + count, 0),
+    isExact: amounts.every(({ isExact }) => isExact),
+  };
 }
 
-function byName({ queues }: ListQueueStatsResponse): SubscriberStats {
-  return new Map(queues.map((stats) => [stats.queue, stats]));
+function queuesOf({ queues }: ListQueueStatsResponse): readonly QueueStats[] {
+  return queues;
 }

@@ -3,8 +3,7 @@ import { Toast } from "@base-ui/react/toast";
 import { formatCopies, type Subscription } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { topicApi } from "../../api/clients.ts";
-import { Confirm } from "../../components/confirm.tsx";
-import { ConfirmByName } from "../../components/confirm-by-name.tsx";
+import { ConfirmRemoval } from "../../components/confirm-removal.tsx";
 import { goTo } from "../../routes.ts";
 import { PublishDialog } from "./publish-dialog.tsx";
 import type { Sample } from "./sample.tsx";
@@ -35,13 +34,13 @@ export function TopicDialog({ action, ...props }: TopicDialogProps): ReactNode {
       return <SubscribeDialog {...props} edited={action.edited} />;
     case "unsubscribe":
       return (
-        <Confirm
-          isOpen
+        <ConfirmRemoval
+          removal={{ kind: "unsubscribe", topic, queue: action.queue }}
           onClose={onClose}
           title={`Unsubscribe ${action.queue}`}
-          text="The queue gets no new messages from this topic. Its backlog is still delivered, unless the queue has been deleted."
+          note="The queue gets no new messages from this topic."
           action="Unsubscribe"
-          onConfirm={async (): Promise<undefined> => {
+          onConfirm={async () => {
             await topicApi.unsubscribe({ topic, queue: action.queue });
             toasts.add({ title: `${action.queue} unsubscribed` });
           }}
@@ -49,12 +48,12 @@ export function TopicDialog({ action, ...props }: TopicDialogProps): ReactNode {
       );
     case "discard":
       return (
-        <ConfirmByName
-          isOpen
+        <ConfirmRemoval
+          removal={{ kind: "discard", topic, queue: action.queue }}
           onClose={onClose}
           name={action.queue}
           title={`Discard the backlog of ${action.queue}`}
-          text="Permanently deletes the copies that wait for this queue, and counts them as dropped."
+          note="They count as dropped, and cannot be restored."
           action="Discard backlog"
           onConfirm={async () => {
             const { discarded } = await topicApi.discardBacklog({ topic, queue: action.queue });
@@ -64,12 +63,12 @@ export function TopicDialog({ action, ...props }: TopicDialogProps): ReactNode {
       );
     case "delete":
       return (
-        <ConfirmByName
-          isOpen
+        <ConfirmRemoval
+          removal={{ kind: "deleteTopic", topic }}
           onClose={onClose}
           name={topic}
           title={`Delete ${topic}`}
-          text="Deletes the topic and its subscriptions. Publishers then get errors. The queues keep their messages."
+          note="Publishers then get errors. The queues keep their messages."
           action="Delete topic"
           onConfirm={async () => {
             await topicApi.deleteTopic({ topic });

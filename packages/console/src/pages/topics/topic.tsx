@@ -3,6 +3,7 @@ import { isFifoQueueName, type TopicCounts, type TopicSummary } from "@kqueuey/c
 import { type ReactNode, useCallback, useState } from "react";
 import { topicApi } from "../../api/clients.ts";
 import { usePolling } from "../../api/live.ts";
+import { formatBound } from "../../api/own-dead-letters.ts";
 import { ActionMenu, MenuItem } from "../../components/action-menu.tsx";
 import { Icon } from "../../components/icon.tsx";
 import { Link } from "../../components/link.tsx";
@@ -164,7 +165,7 @@ function Totals({ counts, subscribers }: TotalsProps): ReactNode {
           name="Dead letters"
           note={subscribers !== undefined && `across ${plural(subscribers.size, "queue")}`}
         >
-          {subscribers === undefined ? "–" : shortCount(totalDeadLetters(subscribers))}
+          {subscribers === undefined ? "–" : formatBound(totalDeadLetters(subscribers), shortCount)}
         </Stat>
       </dl>
     </section>

@@ -1,0 +1,273 @@
+/**
+ * Describes what a destructive action removes. The console's dialogs and the command line's prompts both show this text.
+ * A number is never too low at the time of the count: it is exact, marked as an upper bound, or said to be unknown.
+ */
+import {
+  type DescribeQueueResponse,
+  formatCount,
+  formatDurationText,
+  isShorterRetention,
+  managedQueueNameOf,
+  ownerOfManagedQueue,
+  type Subscription,
+  withRetentionOff,
+} from "@kqueuey/contract";
+import {
+  type ClusterReader,
+  ignoring,
+  readSubscriptions,
+  scanQueue,
+  sizeOf,
+} from "./cluster-reader.ts";
+import { type Amount, startsWithDeadLetter } from "./dead-letter-location.ts";
+
+/** An action that always removes something. */
+export type Removal =
+  | { readonly kind: "deleteQueue" | "purgeQueue"; readonly queue: string }
+  | { readonly kind: "deleteTopic"; readonly topic: string }
+  | { readonly kind: "unsubscribe" | "discard"; readonly topic: string; readonly queue: string };
+
+/** The copies that wait in topics, by what happens to them. */
+interface Copies {
+  /** Undefined if the number is unknown. */
+  readonly deleted: Amount | undefined;
+  readonly kept: number;
+}
+
+type Part = string | false;
+
+const COPY = "waiting copy";
+
+/** Returns the sentences that count what the action deletes now, and that say what it keeps. */
+export function describeRemoval(reader: ClusterReader, removal: Removal): Promise<string> {
+  switch (removal.kind) {
+    case "deleteQueue":
+      return describeQueueDeletion(reader, removal.queue);
+    case "purgeQueue":
+      return describePurge(reader, removal.queue);
+    case "deleteTopic":
+      return describeUnsubscription(reader, removal.topic);
+    case "unsubscribe":
+      return describeUnsubscription(reader, removal.topic, removal.queue);
+    case "discard":
+      return describeDiscard(reader, removal.topic, removal.queue);
+  }
+}
+
+/**
+ * Returns the sentence that counts what a new retention period deletes at once, or undefined if it deletes nothing. The
+ * count is an upper bound: a peek shows when a message was sent, but a delay or a redrive starts its period later.
+ */
+export async function describeRetentionChange(
+  reader: ClusterReader,
+  queue: string,
+  retentionMs: number,
+): Promise<string | undefined> {
+  const { attributes } = await reader.describeQueue({ queue, omitCounts: true });
+  const currentMs = (attributes && withRetentionOff(attributes).retentionMs) ?? 0;
+  if (!isShorterRetention(retentionMs, currentMs)) return undefined;
+  const description = await reader.describeQueue({ queue });
+  const size = sizeOf(description);
+  if (size === 0) return undefined;
+  const stats = await reader
+    .listQueueFigures({ queues: [queue] })
+    .catch(ignoring(reader, "ACCESS_DENIED", "UNAVAILABLE"));
+  const oldestMs = stats?.queues[0] && Number(stats.queues[0].oldestMs);
+  // The age of the oldest message leaves out delayed messages.
+  if (oldestMs !== undefined && oldestMs < retentionMs && description.delayed === 0)
+    return undefined;
+  const { messages, unread } = await scanQueue(reader, { queue, size });
+  const sentAtMs = messages.map((message) => Number(message.sentAtMs));
+  // The age that the cluster reports corrects a local clock that is behind.
+  const nowMs = Math.max(Date.now(), Math.min(...sentAtMs) + (oldestMs ?? 0));
+  const count = unread + sentAtMs.filter((atMs) => nowMs - atMs >= retentionMs).length;
+  if (count === 0) return undefined;
+  const amount = formatAmount({ count, isExact: false }, nounOf(queue));
+  return `A retention of ${formatDurationText(retentionMs)} deletes ${amount} at once, out of ${formatCount(size)} in ${queue}.`;
+}
+
+/** Formats an amount with its noun, such as "1 message" or "up to 5,000 waiting copies". */
+export function formatAmount(amount: Amount | number, noun: string): string {
+  const { count, isExact } = typeof amount === "number" ? { count: amount, isExact: true } : amount;
+  const nouns = count === 1 ? noun : `${noun.replace(/y$/, "ie")}s`;
+  return `${isExact ? "" : "up to "}${formatCount(count)} ${nouns}`;
+}
+
+async function describeQueueDeletion(reader: ClusterReader, queue: string): Promise<string> {
+  const description = await reader.describeQueue({ queue });
+  const { attributes, jobs, topics } = description;
+  const copies = await copiesOfDeletedQueue(reader, description);
+  const subscriptions = topics?.subscriptions ?? 0;
+  const store = attributes?.deadLetter?.queue ?? queue;
+  const isStoreNamed = store !== queue && ownerOfManagedQueue(store) === undefined;
+  return sentences([
+    listed("Deletes", [
+      await messagesOf(reader, description),
+      unlessZero(await countManaged(reader, queue), "dead letter"),
+      unlessZero(jobs?.schedules, "schedule"),
+      unlessZero(jobs?.results, "result"),
+      deletedCopies(copies.deleted),
+      hasHistory(description) && "the history",
+    ]),
+    isStoreNamed && `Its dead letters in ${store} are kept, but cannot return to it.`,
+    subscriptions > 0 &&
+      `Breaks ${formatAmount(subscriptions, "subscription")}: unsubscribe the queue, or its undeliverable copies can eventually stop the topic.`,
+    listed("Keeps", [unlessZero(copies.kept, COPY)]),
+  ]);
+}
+
+async function describePurge(reader: ClusterReader, queue: string): Promise<string> {
+  const description = await reader.describeQueue({ queue });
+  const { jobs, topics } = description;
+  return sentences([
+    listed("Deletes", [
+      await messagesOf(reader, description),
+      hasHistory(description) && "the history",
+    ]),
+    listed("Keeps", [
+      unlessZero(await countManaged(reader, queue), "dead letter"),
+      unlessZero(jobs?.schedules, "schedule"),
+      unlessZero(topics?.waiting?.count, COPY),
+    ]),
+  ]);
+}
+
+/** Describes the end of one subscription, or of all. Only the copies for a queue that no longer exists are deleted. */
+async function describeUnsubscription(
+  reader: ClusterReader,
+  topic: string,
+  queue?: string,
+): Promise<string> {
+  // Unsubscribing from a topic that does not exist succeeds and changes nothing.
+  const tolerated = queue === undefined ? [] : (["TOPIC_NOT_FOUND"] as const);
+  const all =
+    (await subscriptionsOf(reader, topic, queue).catch(ignoring(reader, ...tolerated))) ?? [];
+  const missing = all.filter(({ state }) => state === "missing");
+  const deleted = backlogOf(missing);
+  const kept = backlogOf(all.filter(({ state }) => state !== "missing"));
+  return sentences([
+    listed("Deletes", [
+      formatAmount(all.filter(({ isDraining }) => !isDraining).length, "subscription"),
+      deletedCopies(deleted),
+    ]),
+    kept !== undefined && kept.count > 0 && `${formatAmount(kept, COPY)} will still be delivered.`,
+  ]);
+}
+
+async function describeDiscard(
+  reader: ClusterReader,
+  topic: string,
+  queue: string,
+): Promise<string> {
+  // A deleted topic has no description, but may still have a backlog.
+  const all = await subscriptionsOf(reader, topic, queue).catch(
+    ignoring(reader, "TOPIC_NOT_FOUND"),
+  );
+  const deleted = all === undefined || all.length === 0 ? undefined : backlogOf(all);
+  return `Deletes ${deletedCopies(deleted) || formatAmount(0, COPY)}.`;
+}
+
+/** Counts the messages of a queue, and points out those that are running or that belong to other queues. */
+async function messagesOf(
+  reader: ClusterReader,
+  description: DescribeQueueResponse,
+): Promise<string> {
+  const { queue, inFlight } = description;
+  const size = sizeOf(description);
+  const isStore =
+    size > 0 &&
+    ownerOfManagedQueue(queue) === undefined &&
+    (await startsWithDeadLetter(reader, queue).catch(ignoring(reader, "ACCESS_DENIED")));
+  const details = present([
+    inFlight > 0 && `${formatCount(inFlight)} in flight`,
+    isStore === true && "the dead letters of other queues",
+  ]);
+  const including = details.length === 0 ? "" : ` (including ${details.join(" and ")})`;
+  return formatAmount(size, nounOf(queue)) + including;
+}
+
+/** A queue keeps its managed queue after it has lost its attempts or gained a named dead-letter queue. */
+async function countManaged(reader: ClusterReader, queue: string): Promise<number> {
+  if (ownerOfManagedQueue(queue) !== undefined) return 0;
+  const managed = await reader
+    .describeQueue({ queue: managedQueueNameOf(queue) })
+    .catch(ignoring(reader, "QUEUE_NOT_FOUND"));
+  return managed === undefined ? 0 : sizeOf(managed);
+}
+
+/**
+ * A copy outlives its queue only if its subscription continues, and keeps or dead-letters undeliverable copies. The
+ * queue's own count also covers deleted topics and those that the caller may not see, but not unavailable ones.
+ */
+async function copiesOfDeletedQueue(
+  reader: ClusterReader,
+  { queue, topics }: DescribeQueueResponse,
+): Promise<Copies> {
+  if (topics === undefined) return { deleted: { count: 0, isExact: true }, kept: 0 };
+  const visible: Subscription[] = [];
+  const readVisible = async (): Promise<void> => {
+    for await (const { topic } of readSubscriptions(reader, queue))
+      visible.push(...(await subscriptionsOf(reader, topic, queue)));
+  };
+  await readVisible().catch(ignoring(reader, "ACCESS_DENIED", "TOPIC_NOT_FOUND"));
+  const continuing = visible.filter(({ isDraining }) => !isDraining);
+  const kept = backlogOf(
+    continuing.filter((each) => each.keepsCopies || each.deadLetterQueue !== undefined),
+  );
+  const backlog = backlogOf(visible);
+  if (backlog === undefined || kept === undefined) return { deleted: undefined, kept: 0 };
+  const count = Math.max(backlog.count, topics.waiting?.count ?? 0) - kept.count;
+  return {
+    deleted: { count, isExact: continuing.length >= topics.subscriptions },
+    kept: kept.count,
+  };
+}
+
+async function subscriptionsOf(
+  reader: ClusterReader,
+  topic: string,
+  queue: string | undefined,
+): Promise<readonly Subscription[]> {
+  const { subscriptions } = await reader.describeTopic({ topic });
+  return subscriptions.filter((each) => queue === undefined || each.queue === queue);
+}
+
+/** Returns undefined if a topic is unavailable, because its subscriptions then have no counts. */
+function backlogOf(subscriptions: readonly Subscription[]): Amount | undefined {
+  if (subscriptions.some(({ counts }) => counts === undefined)) return undefined;
+  const count = subscriptions.reduce((sum, { counts }) => sum + Number(counts?.backlog), 0);
+  return { count, isExact: true };
+}
+
+function deletedCopies(deleted: Amount | undefined): Part {
+  if (deleted === undefined) return "an unknown number of waiting copies";
+  return deleted.count > 0 && formatAmount(deleted, COPY);
+}
+
+function nounOf(queue: string): string {
+  return ownerOfManagedQueue(queue) === undefined ? "message" : "dead letter";
+}
+
+function hasHistory({ attributes }: DescribeQueueResponse): boolean {
+  return (attributes?.jobs?.historyMs ?? 0) > 0;
+}
+
+function unlessZero(count: number | undefined, noun: string): Part {
+  return count !== undefined && count > 0 && formatAmount(count, noun);
+}
+
+/** Returns a sentence such as "Deletes a, b and c.", unless there is nothing to list. */
+function listed(verb: string, parts: readonly Part[]): Part {
+  const items = present(parts);
+  const last = items.pop();
+  if (last === undefined) return false;
+  return `${verb} ${items.length === 0 ? "" : `${items.join(", ")} and `}${last}.`;
+}
+
+function sentences(parts: readonly Part[]): string {
+  return present(parts).join(" ");
+}
+
+function present(parts: readonly Part[]): string[] {
+  return parts.filter((part) => part !== false);
+}

@@ -1,0 +1,24 @@
+/**
+ * The rules that the console and the command line share with the client. This code also runs in a browser. The
+ * published package does not have this entry point.
+ */
+export type { ClusterReader } from "./admin/cluster-reader.ts";
+export {
+  type Amount,
+  amountIn,
+  countDeadLetters,
+  type DeadLetterLocation,
+  type DeadLetterTally,
+  isNamedAsDeadLetterQueue,
+  locateDeadLetters,
+  sourceOf,
+  startsWithDeadLetter,
+  tallyDeadLetters,
+} from "./admin/dead-letter-location.ts";
+export { groupByReason, type ReasonGroup } from "./admin/failure-reasons.ts";
+export {
+  describeRemoval,
+  describeRetentionChange,
+  formatAmount,
+  type Removal,
+} from "./admin/removals.ts";
