@@ -151,6 +151,12 @@ export const NODE_CONDITIONS: Readonly<Record<string, ConditionInfo>> = {
     summary: "fails certificate verification with a peer",
     advice: "issue all nodes' certificates from one CA, each for its node's name: kqueuey certs",
   },
+  "replica.behind": {
+    severity: "warning",
+    summary: "is behind the other nodes, so the cluster tolerates fewer failures",
+    advice:
+      "stop no other node until it has caught up; if it does not, check its disk, its network and its load",
+  },
   "replica.stopped": {
     severity: "critical",
     summary: "stopped a replica after an internal error",

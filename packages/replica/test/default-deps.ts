@@ -63,6 +63,7 @@ export function groupReadinessDefaults() {
   return {
     isGroupStopped: () => false,
     isReplicaStopped: () => false,
+    whyReplicaIsBehind: () => undefined,
   } satisfies Partial<GroupReadinessDeps>;
 }
 
@@ -84,6 +85,7 @@ export function peerRepairDefaults() {
 export function incomingSnapshotDefaults() {
   return {
     didNotFit: () => undefined,
+    log: () => undefined,
   } satisfies Partial<IncomingSnapshotDeps>;
 }
 

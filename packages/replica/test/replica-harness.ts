@@ -293,6 +293,7 @@ export class ReplicaHarness {
         this.log.push("anchor");
         done(true);
       },
+      log: () => undefined,
       slowDisk: () => this.log.push("slow disk"),
       isStorageFull: () => this.isStorageFull,
       fullPeers: new Set(),

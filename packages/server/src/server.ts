@@ -9,7 +9,7 @@
 import { nodeId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { NodeEvents, NodeReport } from "@kqueuey/replica";
-import { METADATA_GROUP, NodeEngine } from "@kqueuey/replica";
+import { METADATA_GROUP, NodeEngine, REPLICA_BEHIND } from "@kqueuey/replica";
 import type { OpenRejection, SyncMode } from "@kqueuey/storage";
 import { PeerRelay } from "./api/admin/peer-relay.ts";
 import { leaderOfQueue } from "./api/rpc/leader-hint.ts";
@@ -66,6 +66,9 @@ import type { Logger, RootLogger } from "./observe/log.ts";
 import { CommitTimes } from "./observe/metrics/commit-times.ts";
 import { Histogram } from "./observe/metrics/histogram.ts";
 import type { Transport } from "./transport/transport.ts";
+
+/** A node that is behind still serves calls, because it forwards them to the leaders. */
+const IGNORING_LAG = { ignoresLag: true };
 
 /** Options of `startServer`. */
 export interface StartOptions {
@@ -379,7 +382,8 @@ class ServerNode implements RunningServer {
       settings: this.#settings,
       conditions: this.#conditions,
       logger: this.#logger,
-      isReady: () => this.#areMemberRecordsCurrent && this.#engine.unreadyReason() === undefined,
+      isReady: () =>
+        this.#areMemberRecordsCurrent && this.#engine.unreadyReason(IGNORING_LAG) === undefined,
     });
   }
 
@@ -420,7 +424,7 @@ class ServerNode implements RunningServer {
       logger: this.#logger,
       conditions: this.#conditions,
       monotonicMs: () => nodeClock.monotonicMs(),
-      canCall: () => this.#engine.unreadyReason() === undefined,
+      canCall: () => this.#engine.unreadyReason(IGNORING_LAG) === undefined,
     });
   }
 
@@ -449,7 +453,8 @@ class ServerNode implements RunningServer {
       edges: this.#edges && { urlOfNode: (id) => this.#urlOfNode(id), ...this.#edges },
       health: {
         // A node that is still creating declared queues counts toward the quorum, so this is not a condition.
-        unreadyReason: () => this.#unreadyReason() ?? this.#declarer?.unreadyReason(),
+        unreadyReason: () =>
+          this.#unreadyReason() ?? this.#lagReason() ?? this.#declarer?.unreadyReason(),
         longestIteration: () => this.#driver.longestIteration,
         log: () => engine.log,
         conditions: () => this.#conditionNames(),
@@ -479,7 +484,10 @@ class ServerNode implements RunningServer {
     const names: string[] = [...this.#conditions.names];
     if (this.#logger.isBlocked === true) names.push(LOG_BLOCKED);
     // A drain fails the readiness check, but it is deliberate and the node still counts toward the quorum.
-    return this.#unreadyReason({ ignoresDrain: true }) === undefined ? names : [...names, UNREADY];
+    if (this.#unreadyReason({ ignoresDrain: true }) !== undefined) names.push(UNREADY);
+    // The peers must be able to tell lag from other reasons, in order to agree on which lagging node stays ready.
+    else if (this.#engine.lagReason() !== undefined) names.push(REPLICA_BEHIND);
+    return names;
   }
 
   readonly #acceptFailed = (error: Error): void => {
@@ -510,10 +518,15 @@ class ServerNode implements RunningServer {
       return `drained by an operator: undo with kqueuey cluster drain ${this.#config.nodeId} --undo`;
     }
     return (
-      this.#engine.unreadyReason() ??
+      this.#engine.unreadyReason(IGNORING_LAG) ??
       this.#peerReadiness.unreadyReason() ??
       this.#access.unreadyReason(this.#peerReports)
     );
+  }
+
+  #lagReason(): string | undefined {
+    const why = this.#engine.lagReason();
+    return why === undefined || this.#draining.isLastResort(this.#peerReports()) ? undefined : why;
   }
 
   readonly #peerReports = (): readonly NodeReport[] =>

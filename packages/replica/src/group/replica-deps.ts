@@ -4,6 +4,7 @@
 import type { ClusterTimeMs, LogIndex, NodeId } from "@kqueuey/base";
 import type { RaftMessage, SoftState } from "@kqueuey/raft";
 import type { CheckpointMeta } from "@kqueuey/storage";
+import type { NodeEvents } from "../api/node-config.ts";
 import type { ApplierDeps } from "../apply/applier.ts";
 import type { AnchorWriterDeps } from "../clock/anchor-writer.ts";
 import type { DedupSyncDeps } from "../dedup/dedup-sync.ts";
@@ -15,6 +16,7 @@ import type { SnapshotMessage } from "../wire/snapshot-message.ts";
 export interface ReplicaDeps
   extends AnchorWriterDeps,
     Pick<ApplierDeps, "applied" | "newer">,
+    Pick<NodeEvents, "log">,
     DedupSyncDeps,
     LeaderNode {
   /** The highest incarnation of any replica of this group that this process has dropped, or 0. */

@@ -35,6 +35,7 @@ interface ReplicaSnapshotsDeps {
     ReplicaDeps,
     | "sendSnapshot"
     | "later"
+    | "log"
     | "reload"
     | "checkpointing"
     | "fullPeers"
@@ -85,11 +86,15 @@ export class ReplicaSnapshots {
     const { node, store, raft, failed } = deps;
     const later = (task: () => void): void => node.later(task);
     const send: ReplicaDeps["sendSnapshot"] = (to, message) => node.sendSnapshot(to, message);
+    const log: ReplicaDeps["log"] = (level, event, fields) =>
+      node.log(level, event, { group: store.group, ...fields });
     this.outgoing = new OutgoingSnapshots({
       store,
       send,
       later,
       failed,
+      log,
+      progressed: (to, nowMs) => checkpoints.catchUps.recordProgress(to, nowMs),
       ended: (to, ok, index) => raft.snapshotSent(to, ok ? index : undefined),
     });
     this.#incoming = new IncomingSnapshot({
@@ -97,6 +102,7 @@ export class ReplicaSnapshots {
       send,
       later,
       failed,
+      log,
       begin: (meta) => this.#beginInstall(meta),
       isPast: (index) => raft.status().commit >= index,
       installed: (meta) => {
@@ -141,6 +147,12 @@ export class ReplicaSnapshots {
   get isBehindForSpace(): boolean {
     const { raft, fullDisks } = this.#deps;
     return raft.lastIndex < fullDisks.missedIndex;
+  }
+
+  /** True from the offer of a snapshot until its state is loaded, unless the log has overtaken the snapshot. */
+  get isReceiving(): boolean {
+    const index = this.#incoming.transfer?.installer.meta.index;
+    return index !== undefined && index > this.#deps.applier.machine.appliedIndex;
   }
 
   /** Starts the transfer that Raft has requested. If the snapshot is withheld, Raft requests it again later. */

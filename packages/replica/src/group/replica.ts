@@ -64,7 +64,7 @@ import { RunSchedule } from "./run-schedule.ts";
 /** The part of the snapshot transfers that the node reads, or drives while the replica is suspended. */
 type SnapshotAccess = Pick<
   ReplicaSnapshots,
-  "tick" | "query" | "loadCheckpoint" | "isBehindForSpace" | "internals"
+  "tick" | "query" | "loadCheckpoint" | "isBehindForSpace" | "isReceiving" | "internals"
 >;
 
 /** The private state of {@link Replica}, for the invariant checks. */

@@ -19,6 +19,7 @@ function placementOf(state: GroupPlacement["state"]): GroupPlacement {
 function nodeWithoutDataReplicas(otherVoters = [2, 3, 4]) {
   const groups: GroupPlacement[] = [];
   const state = { commit: logIndex(10), applied: logIndex(10), groups };
+  const lag = { group: 1, isGroupStopped: false };
   const own = { id: SELF, incarnation: incarnation(1), probation: false };
   const membership = bootstrapMembership([SELF]);
   const metadata = {
@@ -29,12 +30,19 @@ function nodeWithoutDataReplicas(otherVoters = [2, 3, 4]) {
   const readiness = new GroupReadiness({
     ...groupReadinessDefaults(),
     id: SELF,
+    whyReplicaIsBehind: (group) => (group === lag.group ? "behind" : undefined),
+    isGroupStopped: () => lag.isGroupStopped,
     replica: (group) => (group === 0 ? metadata : undefined),
     layout: () => ({ version: 1, replicas: 3, isStopped: false, nextGroup: 2, groups }),
     membershipOf: () => bootstrapMembership(otherVoters.map((id) => nodeId(id))),
     areAllConnected: () => true,
   });
-  return { state, why: () => readiness.whyUnready(BOOT) };
+  return {
+    state,
+    lag,
+    whyBehind: () => readiness.whyBehind(),
+    why: () => readiness.whyUnready(BOOT),
+  };
 }
 
 describe("GroupReadiness", () => {
@@ -92,5 +100,39 @@ describe("GroupReadiness", () => {
     expect(why()).toBeUndefined();
     state.groups[0] = placementOf("active");
     expect(why()).toBe("group 1: opening the replica");
+  });
+});
+
+describe("the lag in GroupReadiness", () => {
+  test("a replica that is behind counts unless its group is being founded or has stopped", () => {
+    const { state, lag, whyBehind } = nodeWithoutDataReplicas();
+    state.groups.push(placementOf("founding"));
+    expect(whyBehind()).toBeUndefined();
+    state.groups[0] = placementOf("active");
+    expect(whyBehind()).toBe("group 1: behind");
+    lag.isGroupStopped = true;
+    expect(whyBehind()).toBeUndefined();
+    lag.group = 0;
+    expect(whyBehind()).toBe("behind");
+  });
+
+  test("a new replica may be behind for as long as its group has three other voters", () => {
+    const voters = [2, 3, 4];
+    const { state, why, whyBehind } = nodeWithoutDataReplicas(voters);
+    state.groups.push({ ...placementOf("active"), nodes: [nodeId(2)] });
+    expect(why()).toBeUndefined();
+    state.groups[0] = placementOf("active");
+    expect(whyBehind()).toBeUndefined();
+    voters.pop();
+    expect(whyBehind()).toBe("group 1: behind");
+  });
+
+  test("a leaving replica that is behind counts only while it is a voter", () => {
+    const voters = [2, 3, 1];
+    const { state, whyBehind } = nodeWithoutDataReplicas(voters);
+    state.groups.push({ ...placementOf("active"), nodes: [nodeId(2)], leaving: [SELF] });
+    expect(whyBehind()).toBe("group 1: behind");
+    voters.pop();
+    expect(whyBehind()).toBeUndefined();
   });
 });

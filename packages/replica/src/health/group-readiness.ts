@@ -4,7 +4,7 @@
  */
 import type { GroupId, NodeId } from "@kqueuey/base";
 import type { Membership, Raft, RaftStatus, SoftState } from "@kqueuey/raft";
-import { hasEnoughVoters, VOTERS_MIN } from "../layout/cluster-view.ts";
+import { hasEnoughVoters, isVoter, VOTERS_MIN } from "../layout/cluster-view.ts";
 import { type GroupPlacement, type Layout, METADATA_GROUP } from "../layout/layout.ts";
 import { whyNotCounted } from "./voter-readiness.ts";
 
@@ -32,6 +32,8 @@ export interface GroupReadinessDeps {
   isGroupStopped(group: GroupId): boolean;
   /** Returns true if a bug has stopped this node's replica of the group. */
   isReplicaStopped(group: GroupId): boolean;
+  /** Explains why this node's replica of the group is behind, if it has one that is. */
+  whyReplicaIsBehind(group: GroupId): string | undefined;
   layout(): Layout | undefined;
   /** Returns the committed membership that the group's leader reports, if there is one. */
   readonly membershipOf: (group: GroupId) => Membership | undefined;
@@ -72,11 +74,35 @@ export class GroupReadiness {
     for (const placement of placements) {
       const why = this.#whyNotCountedIn(placement, boot);
       if (why === undefined) {
-        if (placement.nodes.includes(deps.id)) this.#independent.delete(placement.id);
+        const { id, nodes } = placement;
+        // A copy is complete only when it has caught up.
+        const isCopying = this.#independent.has(id) && deps.whyReplicaIsBehind(id) !== undefined;
+        if (nodes.includes(deps.id) && !isCopying) this.#independent.delete(id);
       } else if (!this.#isStillIndependent(placement.id)) return `group ${placement.id}: ${why}`;
     }
     this.#noteIndependentGroups(placements);
     return undefined;
+  }
+
+  /** Returns why a replica is behind, or undefined if none is. The groups that `whyUnready` exempts do not count. */
+  whyBehind(): string | undefined {
+    const deps = this.#deps;
+    const inMetadata = deps.whyReplicaIsBehind(METADATA_GROUP);
+    if (inMetadata !== undefined) return inMetadata;
+    for (const placement of deps.layout()?.groups ?? []) {
+      const why = deps.whyReplicaIsBehind(placement.id);
+      if (why !== undefined && this.#isReliedOn(placement)) return `group ${placement.id}: ${why}`;
+    }
+    return undefined;
+  }
+
+  #isReliedOn({ id: group, state, nodes, leaving }: GroupPlacement): boolean {
+    const deps = this.#deps;
+    if (state === "founding" || deps.isGroupStopped(group)) return false;
+    if (nodes.includes(deps.id)) return !this.#isStillIndependent(group);
+    // A leaving replica receives no more entries once the group has removed it.
+    const membership = deps.membershipOf(group) ?? deps.replica(group)?.raft.status().membership;
+    return leaving.includes(deps.id) && isVoter(membership, deps.id);
   }
 
   #noteIndependentGroups(placements: readonly GroupPlacement[]): void {

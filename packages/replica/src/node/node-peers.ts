@@ -8,7 +8,8 @@ import type { NodeConfig, NodeEvents } from "../api/node-config.ts";
 import type { Channel, EnginePorts, Net } from "../api/ports.ts";
 import { ClusterHealth } from "../health/cluster-health.ts";
 import { DiskSpace } from "../health/disk-space.ts";
-import { PeerStatusTracker } from "../health/peer-status.ts";
+import { type NodeReport, PeerStatusTracker } from "../health/peer-status.ts";
+import { REPLICA_BEHIND, ReplicaLag } from "../health/replica-lag.ts";
 import { StatusReporter } from "../health/status-reporter.ts";
 import { PeerLinks } from "../links/peer-links.ts";
 import type { AddressBook } from "../membership/address-book.ts";
@@ -55,6 +56,7 @@ export class NodePeers {
       replicas: () => this.#deps.replicas().values(),
     }),
   );
+  readonly replicaLag: ReplicaLag = new ReplicaLag(() => this.#deps.nowMs());
   readonly health: ClusterHealth;
   readonly statusReporter: StatusReporter;
   readonly groupReporter: GroupReporter;
@@ -121,6 +123,16 @@ export class NodePeers {
     return frame;
   }
 
+  /** Returns the latest known status of a node, with the lag that a peer of release 1.3.0 does not report itself. */
+  reportOf(id: NodeId, nowMs: MonotonicMs): NodeReport {
+    if (id === this.#id) return this.statusReporter.build();
+    const report = this.statuses.report(id, nowMs);
+    const { conditions } = report;
+    const isLagging = this.#deps.groups.reportOf(id)?.hasUnreportedLag === true;
+    if (!isLagging || conditions?.includes(REPLICA_BEHIND) !== false) return report;
+    return { ...report, conditions: [...conditions, REPLICA_BEHIND] };
+  }
+
   /** Counts a part of a frame as contact with a peer, whose heartbeats may be waiting behind that frame. */
   onPartialFrame(from: NodeId): void {
     if (!this.features.hasReported(from) || this.lineage.ignores(from)) return;
@@ -167,6 +179,7 @@ export class NodePeers {
       net: this.net,
       features: this.features,
       table: this.#deps.groups,
+      replicaLag: this.replicaLag,
       metadata: () => this.#deps.metadata(),
       replicas: () => this.#deps.replicas().values(),
       stopped: () => this.#deps.replicas().stopped(),

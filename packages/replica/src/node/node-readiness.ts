@@ -1,4 +1,4 @@
-/** Combines the checks that decide whether a node is ready: its startup, group 0 and its data groups. */
+/** Combines the checks that decide whether a node is ready: its startup, group 0, its data groups and their lag. */
 import type { GroupId, NodeId } from "@kqueuey/base";
 import type { MemberAddress } from "@kqueuey/storage";
 import type { ReplicaFault } from "../apply/replica-fault.ts";
@@ -6,6 +6,7 @@ import type { Replica } from "../group/replica.ts";
 import { GroupReadiness } from "../health/group-readiness.ts";
 import type { NodeReport } from "../health/peer-status.ts";
 import { whyUnready } from "../health/readiness.ts";
+import type { ReplicaLag } from "../health/replica-lag.ts";
 import { type Layout, METADATA_GROUP } from "../layout/layout.ts";
 import type { GroupTable } from "../routing/group-table.ts";
 import type { Phase } from "../startup/startup.ts";
@@ -36,6 +37,7 @@ export interface NodeReadinessDeps {
   whyMigrationIsIncomplete(): string | undefined;
   /** False if placement is disabled. */
   readonly hasGroups: boolean;
+  readonly replicaLag: Pick<ReplicaLag, "whyBehind">;
   report(peer: NodeId): NodeReport;
 }
 
@@ -55,6 +57,10 @@ export class NodeReadiness {
       replica: (group) => node.replica(group),
       isGroupStopped: (group) => node.groups.isStopped(group, node.layout),
       isReplicaStopped: (group) => node.stoppedReplicas().some((each) => each.group === group),
+      whyReplicaIsBehind: (group) => {
+        const replica = node.replica(group);
+        return replica && deps.replicaLag.whyBehind(replica);
+      },
       layout: () => node.layout,
       membershipOf: (group) => node.groups.leaderOf(group)?.membership,
       areAllConnected: () => node.areAllConnected,
@@ -63,6 +69,16 @@ export class NodeReadiness {
 
   /** Returns why the node is not ready, or undefined if it is. */
   whyUnready(): string | undefined {
+    return this.whyUnavailable() ?? this.whyBehind();
+  }
+
+  /** Returns why a replica that a group relies on is behind, or undefined if none is. */
+  whyBehind(): string | undefined {
+    return this.#groups.whyBehind();
+  }
+
+  /** Returns why the node would not be ready even if no replica were behind. */
+  whyUnavailable(): string | undefined {
     const node = this.#node;
     const phase = this.#deps.phase();
     const why = node.memoryShortage ?? this.whyNotMember();

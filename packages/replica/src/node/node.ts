@@ -330,8 +330,13 @@ export class NodeEngine {
   }
 
   /** Returns why this node is not ready, or undefined if it is. No other node should be stopped until it is ready. */
-  unreadyReason(): string | undefined {
-    return this.#readiness.whyUnready();
+  unreadyReason({ ignoresLag }: { readonly ignoresLag?: boolean } = {}): string | undefined {
+    return ignoresLag ? this.#readiness.whyUnavailable() : this.#readiness.whyUnready();
+  }
+
+  /** Returns why a replica that a group relies on is behind, or undefined if none is. See replica-lag.ts. */
+  lagReason(): string | undefined {
+    return this.#readiness.whyBehind();
   }
 
   /** True if this node's copy of group 0 is recent enough to serve calls to data groups. See metadata-lag.ts. */
@@ -406,11 +411,7 @@ export class NodeEngine {
 
   /** Returns the latest known status of every node, including this one. */
   reports(nowMs: MonotonicMs): readonly NodeReport[] {
-    return this.#peers.addressBook.members.map(({ id }) =>
-      id === this.#config.id
-        ? this.#peers.statusReporter.build()
-        : this.#peers.statuses.report(id, nowMs),
-    );
+    return this.members.map(({ id }) => this.#peers.reportOf(id, nowMs));
   }
 
   /** Returns the latest known status of the other nodes. Unlike `reports`, it does not call the host's `conditions`. */
@@ -566,6 +567,7 @@ export class NodeEngine {
       describePeerConflicts: () => this.#peers.describeConflicts(),
       whyMigrationIsIncomplete: () => this.#migration.whyIncomplete(),
       hasGroups: this.hasPlacement,
+      replicaLag: this.#peers.replicaLag,
       report: (peer) => this.#peers.statuses.report(peer, this.#nowMs),
     });
   }

@@ -7,6 +7,7 @@ import { isJoint } from "@kqueuey/raft";
 import type { Net } from "../api/ports.ts";
 import type { Replica } from "../group/replica.ts";
 import type { StoppedReplica } from "../group/stopped-replica.ts";
+import type { ReplicaLag } from "../health/replica-lag.ts";
 import { whyNotCounted } from "../health/voter-readiness.ts";
 import { METADATA_GROUP } from "../layout/layout.ts";
 import type { PeerFeatures } from "../wire/features.ts";
@@ -21,6 +22,7 @@ export interface GroupReporterDeps {
   readonly net: Net;
   readonly features: Pick<PeerFeatures, "hasReported">;
   readonly table: GroupTable;
+  readonly replicaLag: ReplicaLag;
   /** Returns this node's replica of group 0, once it is open. */
   metadata(): Replica | undefined;
   replicas(): Iterable<Replica>;
@@ -104,11 +106,11 @@ export class GroupReporter {
   /** Records a peer's report. */
   onReport(from: NodeId, frame: Extract<Frame, { kind: "groups" }>): void {
     const { report, isCurrent, probe } = frame;
-    const { table } = this.#deps;
+    const { replicaLag, table } = this.#deps;
     const nowMs = this.#deps.nowMs();
     const known = table.reportOf(from) && this.#probes.get(from);
     this.#probes.set(from, { boot: report.boot, probe });
-    table.record(from, report, nowMs);
+    table.record(from, replicaLag.correct(report), nowMs);
     const echo = frame.echo.boot === this.#deps.boot() ? frame.echo.probe : 0;
     const isRecent = this.#lag.record(
       from,
@@ -117,6 +119,7 @@ export class GroupReporter {
     );
     // A report that waited in a buffer during a pause would set a new leader's clock back by the length of the pause.
     if (isRecent) table.sampleClocks(report, nowMs);
+    if (isRecent) replicaLag.recordReport(report);
     // The peer has just connected or resumed, and serves no calls until it has the response.
     if (known?.boot !== report.boot || known.probe !== probe) this.sendTo([from]);
   }
@@ -127,6 +130,8 @@ export class GroupReporter {
     table.record(id, report, nowMs);
     table.sampleClocks(report, nowMs);
     const { isCurrent } = this;
+    // After a pause, this node may still report itself as the leader of a group that has continued without it.
+    if (isCurrent) this.#recordOwnCommits(report);
     const { probe } = this.#lag;
     for (const peer of peers) {
       // A peer's lineage arrives with its features, and a node with other data must not route its calls by this report.
@@ -134,6 +139,14 @@ export class GroupReporter {
       const echo = this.#probes.get(peer) ?? NO_ECHO;
       net.send(peer, "main", controlFrame({ kind: "groups", isCurrent, probe, echo, report }));
     }
+  }
+
+  /** `MetadataLag` compares group 0 with the peers. Its own applied index reveals whether its disk keeps up. */
+  #recordOwnCommits(report: GroupsReport): void {
+    const { replicaLag } = this.#deps;
+    const term = this.#deps.metadata()?.raft.term;
+    if (term !== undefined) replicaLag.recordCommit(METADATA_GROUP, term, report.metadataIndex);
+    replicaLag.recordReport(report);
   }
 
   #isElecting(): boolean {
@@ -155,7 +168,9 @@ export class GroupReporter {
     const replicas: ReplicaReport[] = [];
     for (const replica of this.#deps.replicas()) {
       if (replica.group === METADATA_GROUP) continue;
-      replicas.push(reportOn(replica, boot, this.#deps.nowMs()));
+      const report = reportOn(replica, boot, this.#deps.nowMs());
+      const isBehind = this.#deps.replicaLag.whyBehind(replica) !== undefined;
+      replicas.push(isBehind ? { ...report, isCounted: false } : report);
     }
     for (const replica of this.#deps.superseded()) replicas.push(leaderlessReport(replica));
     for (const { group, term, applied } of this.#deps.stopped())

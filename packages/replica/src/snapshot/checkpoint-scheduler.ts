@@ -17,6 +17,7 @@ import { CHECKPOINT_CORRUPT } from "@kqueuey/storage";
 import type { DedupStore } from "../dedup/dedup-store.ts";
 import { IDENTITY_SETTING } from "../layout/node-settings.ts";
 import { encodeGroupMeta } from "../wire/group-meta.ts";
+import { CatchUpTracker } from "./catch-up-tracker.ts";
 
 const RUN_INTERVAL_MS = 200;
 /** The number of pages of purged messages that are freed per run. */
@@ -67,6 +68,8 @@ interface SnapshotRequest {
 
 /** Decides when to checkpoint and how much of the log to keep. */
 export class CheckpointScheduler {
+  /** The followers that catch up by snapshot, for which more log is retained. */
+  readonly catchUps: CatchUpTracker = new CatchUpTracker();
   readonly #checkpointEveryBytes: number;
   readonly #store: CheckpointSchedulerDeps["store"];
   readonly #raft: CheckpointSchedulerDeps["raft"];
@@ -191,7 +194,11 @@ export class CheckpointScheduler {
       if (!isStuck || !context.fullPeers.has(id)) needed = Math.min(needed, match + 1);
       else lacked = logIndex(Math.min(lacked ?? match + 1, match + 1));
     }
-    this.#store.setNeededFrom(logIndex(needed), lacked);
+    // A follower with a full disk cannot store the log, and an urgent pass of erasure must not wait for any follower.
+    const mayWait = context.isLeader && !context.isErasureUrgent;
+    const awaited = mayWait ? status.peers.filter(({ id }) => !context.fullPeers.has(id)) : [];
+    const catchUpIndex = this.catchUps.update(awaited, status.applied, nowMs);
+    this.#store.setNeededFrom(logIndex(needed), lacked, catchUpIndex);
     const upTo = logIndex(Math.max(0, this.#store.firstIndex() - 1));
     if (upTo <= this.#compactedTo || upTo > status.applied) return;
     this.#compactedTo = upTo;

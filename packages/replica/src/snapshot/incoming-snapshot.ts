@@ -5,7 +5,9 @@
 import type { LogIndex, MonotonicMs, NodeId, Term } from "@kqueuey/base";
 import { equalBytes } from "@kqueuey/base";
 import type { CheckpointMeta, GroupStore, SnapshotInstaller, StoreFailure } from "@kqueuey/storage";
+import type { NodeEvents } from "../api/node-config.ts";
 import type { SnapshotMessage } from "../wire/snapshot-message.ts";
+import { type LogTransferEnd, logTransfer } from "./transfer-log.ts";
 
 /** The maximum number of outstanding chunk requests. */
 export const WINDOW_CHUNKS = 4;
@@ -30,6 +32,7 @@ export interface IncomingSnapshotDeps {
   /** Reports that the disk has no space for the snapshot that ends at `index`. */
   didNotFit(index: LogIndex): void;
   failed(failure: StoreFailure): void;
+  readonly log: NodeEvents["log"];
 }
 
 /** A snapshot that is being received or installed. */
@@ -41,6 +44,7 @@ export interface Transfer {
   readonly requested: Map<number, MonotonicMs>;
   /** The chunks that have arrived and are being written. */
   readonly writing: Set<number>;
+  readonly logEnd: LogTransferEnd;
   nextChunk: number;
   installing: boolean;
   /** True once the snapshot is durable, while its state is being loaded. */
@@ -59,7 +63,7 @@ export class IncomingSnapshot {
     this.#deps = deps;
   }
 
-  /** The transfer in progress, for the invariant checks. */
+  /** The transfer in progress. */
   get transfer(): Readonly<Transfer> | undefined {
     return this.#transfer;
   }
@@ -86,7 +90,7 @@ export class IncomingSnapshot {
         // Once all chunks have arrived, the transfer no longer needs the sender. Ignore `gone` then, because it may be
         // the response to a duplicate request.
         if (this.#isCurrent(message.id) && this.#transfer?.installing === false) {
-          this.#transfer = undefined;
+          this.#end("the sender no longer offers it");
         }
         return;
       case "want":
@@ -100,7 +104,9 @@ export class IncomingSnapshot {
 
   /** Reports that the installed state is loaded. No other snapshot is accepted before that. */
   loaded(): void {
-    this.#transfer = undefined;
+    this.#end(
+      this.#transfer?.isInstalled ? undefined : "the replica has loaded its own checkpoint",
+    );
   }
 
   /** Requests overdue chunks again and keeps the request window full. */
@@ -127,7 +133,7 @@ export class IncomingSnapshot {
     // Ignore a repeated offer. Overdue chunks are requested again anyway.
     if (this.#transfer?.from === from && equalBytes(this.#transfer.manifest, manifest)) return;
     this.#opening = true;
-    this.#transfer = undefined;
+    this.#end("another snapshot was offered");
     const own = manifest.slice();
     this.#deps.store.beginInstall(own, (result) => {
       this.#deps.later(() => {
@@ -144,12 +150,14 @@ export class IncomingSnapshot {
           this.#deps.send(from, { kind: "done", id: installer.id, installed: true });
           return;
         }
+        const fields = { from, index: installer.meta.index, missingChunks: installer.missingCount };
         const transfer: Transfer = {
           from,
           manifest: own,
           installer,
           requested: new Map(),
           writing: new Set(),
+          logEnd: logTransfer(this.#deps.log, "receive", fields, now.ms),
           nextChunk: 0,
           installing: false,
           isInstalled: false,
@@ -204,7 +212,7 @@ export class IncomingSnapshot {
   #install(transfer: Transfer): void {
     const { installer } = transfer;
     if (!this.#deps.begin(installer.meta)) {
-      this.#transfer = undefined;
+      this.#end("the replica no longer needs it");
       installer.abort();
       const installed = this.#deps.isPast(installer.meta.index);
       this.#deps.send(transfer.from, { kind: "done", id: installer.id, installed });
@@ -226,7 +234,7 @@ export class IncomingSnapshot {
   }
 
   #failed({ from, installer }: Transfer, failure: StoreFailure): void {
-    this.#transfer = undefined;
+    this.#end(failure.message);
     if (failure.code === "no-space") {
       // Without a response, the leader would offer the same snapshot forever, even after its queues have drained.
       this.#deps.send(from, { kind: "done", id: installer.id, installed: false });
@@ -234,6 +242,12 @@ export class IncomingSnapshot {
       this.#deps.didNotFit(installer.meta.index);
     }
     this.#deps.failed(failure);
+  }
+
+  /** `why` is the reason for a failure, or undefined if the snapshot is now the replica's state. */
+  #end(why: string | undefined): void {
+    this.#transfer?.logEnd(why, this.#nowMs);
+    this.#transfer = undefined;
   }
 
   /** Confirms the installation again if the same snapshot is offered, because the first confirmation was lost. */

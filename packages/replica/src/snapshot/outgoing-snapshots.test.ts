@@ -31,6 +31,8 @@ function offering(bytes = 3) {
   const sent: SnapshotMessage[] = [];
   const ended: boolean[] = [];
   const sending = new OutgoingSnapshots({
+    progressed: () => undefined,
+    log: () => undefined,
     store,
     send: (_to, message) => sent.push(message),
     ended: (_to, ok) => ended.push(ok),
@@ -119,6 +121,8 @@ class Bench {
       release: () => this.log.push("released"),
     };
     this.sending = new OutgoingSnapshots({
+      progressed: () => undefined,
+      log: () => undefined,
       store: {
         createSnapshot: (done) =>
           this.made.push((ok) => done(ok ? { ok, value: sender } : { ok, failure: FAILED })),
@@ -170,6 +174,15 @@ describe("the life cycle of a transfer", () => {
     bench.done(ID);
     bench.want(0);
     expect(bench.take()).toEqual(["gone to 2"]);
+  });
+
+  test("a transfer is not abandoned while its snapshot is being prepared", () => {
+    const bench = new Bench();
+    bench.start();
+    bench.sending.tick(monotonic(600_000));
+    bench.made[0]?.(true);
+    bench.sending.tick(monotonic(600_010));
+    expect(bench.take()).toEqual(["offer to 2"]);
   });
 
   test("a transfer fails if the snapshot cannot be created or read", () => {

@@ -5,9 +5,11 @@
 import type { LogIndex, MonotonicMs, NodeId, Term } from "@kqueuey/base";
 import { equalBytes, logIndex } from "@kqueuey/base";
 import type { GroupStore, SnapshotSender, StoreFailure } from "@kqueuey/storage";
+import type { NodeEvents } from "../api/node-config.ts";
 import type { SnapshotMessage } from "../wire/snapshot-message.ts";
+import { type LogTransferEnd, logTransfer } from "./transfer-log.ts";
 
-/** A transfer is abandoned if the follower requests nothing for this long. */
+/** A transfer is abandoned if the follower requests nothing for this long after the offer. */
 const IDLE_MS = 10_000;
 /** The offer is repeated after this much silence, because it or the follower's last message may have been lost. */
 const OFFER_AGAIN_MS = 1_000;
@@ -21,6 +23,9 @@ export interface OutgoingSnapshotsDeps {
   send(to: NodeId, message: SnapshotMessage): void;
   /** Reports the end of a transfer. Raft then replicates from `index`, or requests another snapshot on failure. */
   ended(to: NodeId, ok: boolean, index: LogIndex): void;
+  /** Reports that the snapshot for `to` is being prepared, or that `to` has requested a further chunk. */
+  progressed(to: NodeId, nowMs: MonotonicMs): void;
+  readonly log: NodeEvents["log"];
   /** Schedules an I/O completion for the engine's next run. */
   later(task: () => void): void;
   failed(failure: StoreFailure): void;
@@ -31,6 +36,10 @@ interface Transfer {
   sender: SnapshotSender | undefined;
   lastRequestMs: MonotonicMs;
   lastOfferedMs: MonotonicMs;
+  /** The highest chunk that the follower has requested, or -1. A follower that is stuck repeats its requests. */
+  highestChunk: number;
+  /** Defined once the snapshot has been offered. */
+  logEnd: LogTransferEnd | undefined;
   hasEnded: boolean;
 }
 
@@ -46,6 +55,7 @@ export class OutgoingSnapshots {
   }[] = [];
   /** When the rate limit allows the next chunk to be sent. */
   #nextSendMs = 0;
+  #tickedAtMs = 0;
 
   constructor(deps: OutgoingSnapshotsDeps) {
     this.#deps = deps;
@@ -68,6 +78,8 @@ export class OutgoingSnapshots {
       sender: undefined,
       lastRequestMs: nowMs,
       lastOfferedMs: nowMs,
+      highestChunk: -1,
+      logEnd: undefined,
       hasEnded: false,
     };
     this.#transfers.set(to, transfer);
@@ -75,7 +87,7 @@ export class OutgoingSnapshots {
       this.#deps.later(() => {
         if (!result.ok) {
           this.#deps.failed(result.failure);
-          this.#end(to, false);
+          this.#end(to, result.failure.message);
           return;
         }
         if (transfer.hasEnded) {
@@ -83,6 +95,8 @@ export class OutgoingSnapshots {
           return;
         }
         transfer.sender = result.value;
+        const fields = { to, index: result.value.meta.index, bytes: result.value.bytes };
+        transfer.logEnd = logTransfer(this.#deps.log, "send", fields, transfer.lastRequestMs);
         this.#deps.send(to, { kind: "offer", term, manifest: result.value.manifest });
       });
     });
@@ -100,6 +114,8 @@ export class OutgoingSnapshots {
       transfer.lastRequestMs = nowMs;
       const { chunkIndex } = message;
       if (chunkIndex >= sender.chunkCount) return;
+      if (chunkIndex > transfer.highestChunk) this.#deps.progressed(from, nowMs);
+      transfer.highestChunk = Math.max(transfer.highestChunk, chunkIndex);
       // A follower repeats a request that is slow, so do not queue the same chunk twice.
       const isQueued = this.#requested.some(
         (each) => each.to === from && each.sender === sender && each.chunkIndex === chunkIndex,
@@ -108,21 +124,26 @@ export class OutgoingSnapshots {
       this.#sendChunks(nowMs);
     } else if (message.kind === "done") {
       if (transfer?.sender !== undefined && equalBytes(transfer.sender.id, message.id)) {
-        this.#end(from, message.installed);
+        this.#end(from, message.installed ? undefined : "the follower could not install it");
       }
     }
   }
 
   /** Sends rate-limited chunks, repeats unanswered offers, and abandons idle transfers. */
   tick(nowMs: MonotonicMs): void {
+    this.#tickedAtMs = nowMs;
     this.#sendChunks(nowMs);
     for (const [to, transfer] of this.#transfers) {
       const { sender, term } = transfer;
-      if (nowMs - transfer.lastRequestMs > IDLE_MS) {
-        this.#end(to, false);
+      if (sender === undefined) {
+        // A large snapshot takes minutes to prepare, and the follower has nothing to request meanwhile.
+        transfer.lastRequestMs = nowMs;
+        this.#deps.progressed(to, nowMs);
+      } else if (nowMs - transfer.lastRequestMs > IDLE_MS) {
+        this.#end(to, `the follower has not responded for ${IDLE_MS / 1_000} seconds`);
       } else if (
-        sender !== undefined &&
-        nowMs - Math.max(transfer.lastRequestMs, transfer.lastOfferedMs) > OFFER_AGAIN_MS
+        nowMs - Math.max(transfer.lastRequestMs, transfer.lastOfferedMs) >
+        OFFER_AGAIN_MS
       ) {
         transfer.lastOfferedMs = nowMs;
         this.#deps.send(to, { kind: "offer", term, manifest: sender.manifest });
@@ -132,7 +153,8 @@ export class OutgoingSnapshots {
 
   /** Aborts all transfers after a step-down. The next leader offers its own snapshot. */
   stopAll(): void {
-    for (const to of [...this.#transfers.keys()]) this.#end(to, false);
+    for (const to of [...this.#transfers.keys()])
+      this.#end(to, "this node is no longer the leader");
   }
 
   #sendChunks(nowMs: MonotonicMs): void {
@@ -155,18 +177,20 @@ export class OutgoingSnapshots {
           this.#deps.send(to, { kind: "chunk", id: sender.id, chunkIndex, bytes: result.value });
         } else {
           this.#deps.failed(result.failure);
-          this.#end(to, false);
+          this.#end(to, result.failure.message);
         }
       });
     });
   }
 
-  #end(to: NodeId, ok: boolean): void {
+  /** `why` is the reason for a failure, or undefined if the follower has the snapshot. */
+  #end(to: NodeId, why: string | undefined): void {
     const transfer = this.#transfers.get(to);
     if (transfer === undefined) return;
     transfer.hasEnded = true;
     this.#transfers.delete(to);
     transfer.sender?.release();
-    this.#deps.ended(to, ok, transfer.sender?.meta.index ?? logIndex(0));
+    transfer.logEnd?.(why, this.#tickedAtMs);
+    this.#deps.ended(to, why === undefined, transfer.sender?.meta.index ?? logIndex(0));
   }
 }

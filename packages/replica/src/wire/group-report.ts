@@ -37,7 +37,7 @@ export interface ReplicaReport {
   readonly group: GroupId;
   readonly term: Term;
   readonly applied: LogIndex;
-  /** True if the replica is a voter whose acknowledgements the group's leader counts. */
+  /** True if the replica is a voter whose acknowledgements the group's leader counts, and is not behind. */
   readonly isCounted: boolean;
   /** Defined if this replica is the leader and has begun to serve requests. */
   readonly leader: LeaderReport | undefined;
@@ -54,6 +54,8 @@ export interface GroupsReport {
   readonly metadataIndex: LogIndex;
   /** The node's replicas of data groups, ordered by group. */
   readonly replicas: readonly ReplicaReport[];
+  /** Set by the receiver, and never sent, if the node has reported a replica as counted although it is behind. */
+  readonly hasUnreportedLag?: true;
 }
 
 const IS_COUNTED = 1;

@@ -1,7 +1,7 @@
-/** Tests that drained nodes give up leadership. */
+/** Tests that drained nodes give up leadership, and that some node always stays in service. */
 
 import { monotonic } from "@kqueuey/base";
-import { DRAINED } from "@kqueuey/replica";
+import { DRAINED, REPLICA_BEHIND } from "@kqueuey/replica";
 import { expect, test } from "vitest";
 import { MemoryCluster } from "../testing/memory-cluster.ts";
 import { DrainController } from "./drain-controller.ts";
@@ -47,3 +47,30 @@ test("drained nodes return to service while the only undrained node is down", as
   cluster.advance(5_000);
   expect(controller.isOutOfService(peers)).toBe(false);
 });
+
+test.each<[string, readonly string[], readonly number[], readonly number[]]>([
+  ["another node is ready", ["behind", "behind", "ready"], [], []],
+  ["all nodes are behind", ["behind", "behind", "behind"], [], [1]],
+  ["the first node is not ready for another reason", ["unready", "behind", "behind"], [], [2]],
+  ["the only node that has caught up is drained", ["ready", "behind", "behind"], [1], [2]],
+  ["all nodes are drained and behind", ["behind", "behind", "behind"], [1, 2, 3], [1]],
+])(
+  "the lagging node with the lowest id stays ready only if no other would be: %s",
+  async (_, states, drained, expected) => {
+    const cluster = new MemoryCluster({ nodes: 3 });
+    for (const id of drained) await cluster.leader.settings.put(DRAINED + id, "yes");
+    cluster.advance(1_000);
+    const conditions: Record<string, string[]> = {
+      behind: [REPLICA_BEHIND],
+      unready: ["node.unready"],
+    };
+    const staying = cluster.nodes.filter(({ id, engine, settings }) => {
+      const peers = engine
+        .peerReports(monotonic(cluster.time.nowMs))
+        .map((peer) => ({ ...peer, conditions: conditions[states[peer.id - 1] ?? ""] }));
+      const controller = new DrainController(id, { engine, settings });
+      return states[id - 1] === "behind" && controller.isLastResort(peers);
+    });
+    expect(staying.map(({ id }) => id)).toEqual(expected);
+  },
+);

@@ -1,12 +1,19 @@
 /**
  * Enforces an operator's drain on this node: a drained node gives up leadership and fails its readiness check, so that
- * load balancers route clients elsewhere. If no other node can serve them, a drained node is ready again.
+ * load balancers route clients elsewhere. If no other node can serve them, a drained node is ready again. A node
+ * that is behind leaves the load balancer on the same terms.
  */
-import { DRAINED, METADATA_GROUP, type NodeEngine, type NodeReport } from "@kqueuey/replica";
+import {
+  DRAINED,
+  METADATA_GROUP,
+  type NodeEngine,
+  type NodeReport,
+  REPLICA_BEHIND,
+} from "@kqueuey/replica";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import { UNREADY } from "../broker/status/group-health.ts";
 
-/** Returns true if the node is reachable and reports that it is ready. */
+/** Returns true if the node is reachable and reports that it is ready, apart from any lag. */
 export function isServing({ healthy, role, conditions = [] }: NodeReport): boolean {
   return healthy && role !== "unknown" && !conditions.includes(UNREADY);
 }
@@ -37,6 +44,18 @@ export class DrainController {
   isOutOfService(peers: () => readonly NodeReport[]): boolean {
     if (!this.#isNodeDrained(this.#nodeId)) return false;
     return peers().some((peer) => isServing(peer) && !this.#isNodeDrained(peer.id));
+  }
+
+  /**
+   * Returns true if this node must stay ready although it is behind, because no other node would be ready. All nodes
+   * may lag at once, each in another group, and the one with the lowest id then keeps the cluster reachable.
+   */
+  isLastResort(peers: readonly NodeReport[]): boolean {
+    // A drained peer is out of service as long as this node serves and is not drained itself.
+    const isDrained = this.#isNodeDrained(this.#nodeId);
+    return peers
+      .filter((peer) => isServing(peer) && (isDrained || !this.#isNodeDrained(peer.id)))
+      .every(({ id, conditions = [] }) => id > this.#nodeId && conditions.includes(REPLICA_BEHIND));
   }
 
   /**

@@ -3,7 +3,7 @@
  * replicas yet, whether each group keeps its quorum without a node, and whether each survives the loss of a zone. See
  * docs/internals/groups/placement.md.
  */
-import { type GroupId, nodeId } from "@kqueuey/base";
+import { type GroupId, type NodeId, nodeId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import { majoritySize } from "@kqueuey/raft";
 import type { Layout, NodeEngine } from "@kqueuey/replica";
@@ -24,6 +24,26 @@ export function groupsOn(layout: Layout, id: number): readonly GroupId[] {
   return layout.groups
     .filter(({ nodes, leaving }) => nodes.includes(node) || leaving.includes(node))
     .map((placement) => placement.id);
+}
+
+/**
+ * Returns the number of entries that a node lacks in the data groups that it is copying or in which it is behind. Its
+ * other replicas count as level, because the reports of two nodes are never from the same instant.
+ */
+export function entriesToCopy(
+  node: NodeId,
+  { layout, groups }: Pick<NodeEngine, "layout" | "groups">,
+): number {
+  if (groups.reportOf(node) === undefined) return 0;
+  let entries = 0;
+  for (const { id, nodes } of layout?.groups ?? []) {
+    const replicaOn = (holder: NodeId) =>
+      groups.reportOf(holder)?.replicas.find(({ group }) => group === id);
+    const [own, leader] = [replicaOn(node), groups.leaderOf(id)];
+    if (!nodes.includes(node) || leader === undefined || own?.isCounted === true) continue;
+    entries += Math.max(0, (replicaOn(leader.node)?.applied ?? 0) - (own?.applied ?? 0));
+  }
+  return entries;
 }
 
 /**

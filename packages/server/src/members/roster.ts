@@ -5,6 +5,7 @@ import type { RaftStatus } from "@kqueuey/raft";
 import { DRAINED, LEAVING, type NodeEngine, REMOVED } from "@kqueuey/replica";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
 import { zoneOf } from "../broker/settings/zone-settings.ts";
+import { entriesToCopy } from "./group-members.ts";
 import type { MemberChanges } from "./member-changes.ts";
 
 /** A member as the leader sees it. */
@@ -17,7 +18,7 @@ export interface MemberView {
   readonly drained: boolean;
   /** Empty if the node has no zone. */
   readonly zone: string;
-  /** The number of Raft log entries by which this node lags the leader. */
+  /** The number of Raft log entries by which this node lags the leaders of its groups. */
   readonly behind: number;
 }
 
@@ -55,7 +56,7 @@ export class Roster {
         healthy: report?.healthy ?? false,
         drained: settings.get(DRAINED + id) !== undefined,
         zone: zoneOf(settings, id),
-        behind: Math.max(0, status.lastIndex - match),
+        behind: Math.max(0, status.lastIndex - match) + entriesToCopy(id, engine),
       };
     });
   }

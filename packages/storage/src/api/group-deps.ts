@@ -19,9 +19,8 @@ export interface GroupStoreLimits {
    */
   readonly cacheBytesMax: number;
   /**
-   * Bytes of entry data below the checkpoint that are retained for followers. Default 256 MiB. While a follower
-   * receives a snapshot, the log that follows the snapshot is retained up to half the snapshot's size, unless the disk
-   * is full.
+   * Bytes of entry data below the checkpoint that are retained for followers. Default 256 MiB. Higher limits apply
+   * to a follower that catches up by snapshot: see "Log retention" in docs/internals/log.md.
    */
   readonly retainedBytesMax: number;
   /** Rate limit for checkpoints, compaction and snapshot preparation, shared by all groups. Default 64 MiB. */

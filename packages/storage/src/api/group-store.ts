@@ -131,9 +131,10 @@ export interface GroupStore {
   /**
    * Asks the store to retain the log from `index` on for followers, up to the configured byte limit.
    * `fullFollowerIndex` is the first index that followers with a full disk need. The log from there on is retained only
-   * while it is smaller than a snapshot.
+   * while it is smaller than a snapshot. `catchUpIndex` is the first index that followers need which are catching up by
+   * snapshot. A higher limit applies to the log from there on, unless disk space is low.
    */
-  setNeededFrom(index: LogIndex, fullFollowerIndex?: LogIndex): void;
+  setNeededFrom(index: LogIndex, fullFollowerIndex?: LogIndex, catchUpIndex?: LogIndex): void;
   /** See `Wal.headroomBytes`. */
   logHeadroomBytes(): number;
   /** The size of the live message bodies, which a snapshot would contain. */

@@ -80,6 +80,24 @@ describe("GroupEngine", () => {
     expect(read).toEqual({ ok: true, value: "compacted" });
   });
 
+  test("more log is retained for a follower that catches up, up to a limit and unless space is low", () => {
+    const firstIndex = (entries: number, freeBytes?: number): number => {
+      const node = started({ retainedBytesMax: 30 * KIB });
+      if (freeBytes !== undefined)
+        vi.spyOn(node.disk, "freeBytes").mockImplementation((done) =>
+          done({ ok: true, value: freeBytes }),
+        );
+      node.store.setNeededFrom(logIndex(1_000), undefined, logIndex(1));
+      for (let at = 0; at < entries; at++) node.append("noop", new Uint8Array(9_000));
+      node.checkpoint();
+      node.run(6_000);
+      return node.store.firstIndex();
+    };
+    expect(firstIndex(20)).toBe(1);
+    expect(firstIndex(20, 0)).toBeGreaterThan(1);
+    expect(firstIndex(60)).toBeGreaterThan(20);
+  });
+
   test("log retention ends exactly when retainedBytesMax is exceeded", () => {
     const firstIndex = (retainedBytesMax: number): number => {
       const node = started({ retainedBytesMax });

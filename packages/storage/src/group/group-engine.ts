@@ -59,6 +59,12 @@ const NO_SPACE_PAUSE_MS = 1_000;
  * persisted by writing the entry map on its own.
  */
 const MAINTENANCE_MS = 5_000;
+/**
+ * A follower that catches up by snapshot may keep this multiple of the group's live bodies as log, or of
+ * `retainedBytesMax` if that is more. A snapshot takes about a second per 20 MiB, so this suffices for a node that
+ * writes 160 MiB/s in all its groups together.
+ */
+const CATCH_UP_FACTOR = 8;
 
 /** One group's store, plus the methods through which the node's storage drives it and reclaims segments. */
 export class GroupEngine implements GroupStore {
@@ -74,6 +80,7 @@ export class GroupEngine implements GroupStore {
   #live: LiveBodies | undefined;
   #neededFrom: number = Number.MAX_SAFE_INTEGER;
   #fullFollowerFrom: number = Number.MAX_SAFE_INTEGER;
+  #catchUpFrom: number = Number.MAX_SAFE_INTEGER;
   readonly #fileLists: (() => readonly ScrubbedFile[])[] = [];
   #nowMs = 0;
   #pausedUntilMs = 0;
@@ -261,7 +268,8 @@ export class GroupEngine implements GroupStore {
     return this.#components.repairer.lost();
   }
 
-  setNeededFrom(index: LogIndex, fullFollowerIndex?: LogIndex): void {
+  setNeededFrom(index: LogIndex, fullFollowerIndex?: LogIndex, catchUpIndex?: LogIndex): void {
+    this.#catchUpFrom = catchUpIndex ?? Number.MAX_SAFE_INTEGER;
     this.#neededFrom = index;
     this.#fullFollowerFrom = fullFollowerIndex ?? Number.MAX_SAFE_INTEGER;
   }
@@ -344,12 +352,20 @@ export class GroupEngine implements GroupStore {
   mayRelease(index: LogIndex, bytesBehind: number): boolean {
     if (this.#compactor === undefined) return false;
     const covered = index <= (this.#components.generation.meta?.index ?? 0);
+    if (this.#catchUpFrom <= index && bytesBehind <= this.#catchUpBytesMax) return false;
     const snapshotNeedsIt = this.#snapshotProvider.neededFrom <= index;
     const isShorter = this.#fullFollowerFrom <= index && bytesBehind <= this.liveBytes();
     const { wal, limits } = this.#deps;
     const wanted = snapshotNeedsIt || (isShorter && !wal.isFull) || this.#neededFrom <= index;
     const more = snapshotNeedsIt && !wal.isFull ? this.#snapshotProvider.logBytes : 0;
     return covered && (!wanted || bytesBehind > Math.max(limits.retainedBytesMax, more));
+  }
+
+  /** Space becomes low well before any send is refused, so a follower that catches up cannot fill the disk. */
+  get #catchUpBytesMax(): number {
+    const { wal, limits } = this.#deps;
+    if (this.#isSpaceLow || wal.isFull) return 0;
+    return CATCH_UP_FACTOR * Math.max(limits.retainedBytesMax, this.liveBytes());
   }
 
   /** Removes the entries up to `index` from the log. */
@@ -530,6 +546,7 @@ export class GroupEngine implements GroupStore {
     const log = { base: point, last: point, termRuns: [], hardState: old.tail.hardState };
     this.#components = this.#build({ ...loaded, log });
     this.#neededFrom = Number.MAX_SAFE_INTEGER;
+    this.#catchUpFrom = Number.MAX_SAFE_INTEGER;
     this.#uncheckpointedBytes = 0;
     this.#bytesToCover = 0;
     this.#movedAtMs = undefined;

@@ -14,6 +14,7 @@ test("a node is safe to stop only if the other ready voters form a quorum", () =
   expect(safeToStop({}, {}, {})).toEqual([true, true, true]);
   expect(safeToStop({}, {}, { healthy: false })).toEqual([false, false, true]);
   expect(safeToStop({}, {}, { conditions: ["node.unready"] })).toEqual([false, false, true]);
+  expect(safeToStop({}, {}, { conditions: ["replica.behind"] })).toEqual([false, false, true]);
   expect(safeToStop({}, {}, { role: "probation" })).toEqual([false, false, true]);
   expect(safeToStop({})).toEqual([false]);
 });
@@ -35,4 +36,14 @@ test("a node is not safe to stop while any group needs it for its quorum", () =>
   const verdicts = status.nodes.map((node) => checkStopSafety(node, status));
   expect(verdicts.map(({ isSafe }) => isSafe)).toEqual([false, false, true, true, true]);
   expect(verdicts[0]?.reason).toContain("quorum of group 1");
+});
+
+test("a node that is behind is safe to stop only if the ready replicas are a quorum", () => {
+  const isSafe = (ready: number[]): boolean | undefined => {
+    const nodes = [1, 2, 3].map((id) => ({ id, healthy: id === 3 || ready.includes(id) }));
+    const groups = [0, 1].map((id) => ({ id, leader: 1, replicas: [1, 2, 3], ready }));
+    const status = create(StatusResponseSchema, { leader: 1, nodes, groups });
+    return status.nodes.map((node) => checkStopSafety(node, status).isSafe)[2];
+  };
+  expect([isSafe([1, 2]), isSafe([1])]).toEqual([true, false]);
 });

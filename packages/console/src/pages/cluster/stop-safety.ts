@@ -11,9 +11,8 @@ export interface StopSafety {
 
 /** Whether a node currently counts toward the quorum. */
 function countsTowardQuorum({ healthy, role, conditions }: NodeStatus): boolean {
-  return (
-    healthy && role !== "probation" && role !== "learner" && !conditions.includes("node.unready")
-  );
+  const isReady = !conditions.includes("node.unready") && !conditions.includes("replica.behind");
+  return healthy && role !== "probation" && role !== "learner" && isReady;
 }
 
 /** Checks whether the other ready voters form a quorum without `node`. */
@@ -38,14 +37,16 @@ export function checkStopSafety(node: NodeStatus, status: StatusResponse): StopS
 }
 
 /** Checks every group in which `node` counts toward the quorum. The server has worked out each group's margin. */
-function checkGroups({ id: node }: NodeStatus, { groups }: StatusResponse): StopSafety {
+function checkGroups({ id: node, healthy }: NodeStatus, { groups }: StatusResponse): StopSafety {
   const active = groups.filter(({ isFounding }) => !isFounding);
-  // A group without a leader needs every replica that it has, although none of them may be ready.
-  const endangered = active.filter(({ failuresTolerated, leader, ready, replicas }) =>
-    leader === undefined
-      ? replicas.includes(node)
-      : failuresTolerated === 0 && ready.includes(node),
-  );
+  const endangered = active.filter(({ failuresTolerated, joining, leader, ready, replicas }) => {
+    // A group without a leader needs every replica that it has, although none of them may be ready.
+    if (leader === undefined) return replicas.includes(node);
+    if (ready.includes(node)) return failuresTolerated === 0;
+    // If the ready voters are no quorum, the group is waiting for those that are behind.
+    const voters = replicas.filter((id) => !joining.includes(id));
+    return healthy && voters.includes(node) && ready.length < quorumOf(voters.length);
+  });
   if (endangered.length > 0) {
     const ids = endangered.map(({ id }) => id);
     const why = `It is needed for the quorum of ${listOf("group", ids)}`;

@@ -6,10 +6,10 @@
 import type { NodeId } from "@kqueuey/base";
 import { type Membership, majoritySize } from "@kqueuey/raft";
 import type { GroupPlacement, NodeEngine, NodeReport } from "@kqueuey/replica";
-import { METADATA_GROUP } from "@kqueuey/replica";
+import { METADATA_GROUP, REPLICA_BEHIND } from "@kqueuey/replica";
 import type { GroupStatus } from "../broker.ts";
 
-/** The condition of a node that is not ready. The engine logs the reason. */
+/** The condition of a node that is not ready for a reason other than lag. The engine logs the reason. */
 export const UNREADY = "node.unready";
 
 /** What a node knows about the groups. */
@@ -68,7 +68,9 @@ function metadataGroup({ nodes, metadata }: GroupKnowledge): GroupStatus {
       (voters.includes(id) || outgoing.includes(id)),
   );
   const ready = canVote
-    .filter(({ conditions }) => conditions?.includes(UNREADY) !== true)
+    .filter(({ conditions = [] }) => !conditions.includes(UNREADY))
+    // The condition does not name the group, so it may concern this one.
+    .filter(({ conditions = [] }) => !conditions.includes(REPLICA_BEHIND))
     .map(({ id }) => id);
   // A joint configuration needs a majority of both the old and the new voters.
   const quorums = outgoing.length === 0 ? [voters] : [voters, outgoing];

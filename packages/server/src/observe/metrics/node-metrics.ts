@@ -3,7 +3,7 @@ import { getHeapStatistics } from "node:v8";
 import type { MonotonicMs } from "@kqueuey/base";
 import { isMoving } from "@kqueuey/contract";
 import type { NodeEngine, Replica } from "@kqueuey/replica";
-import { METADATA_GROUP } from "@kqueuey/replica";
+import { METADATA_GROUP, REPLICA_BEHIND } from "@kqueuey/replica";
 import { lastBackup } from "../../broker/settings/last-backup.ts";
 import { clusterHealth, knowledgeOf, UNREADY } from "../../broker/status/group-health.ts";
 import { memoryLimits } from "../../host/memory.ts";
@@ -66,7 +66,7 @@ export async function renderNodeMetrics(
   });
   exposition.add("kqueuey_ready", sources.unreadyReason() === undefined ? 1 : 0);
   const active = new Set(sources.conditions());
-  for (const condition of [...CONDITION_NAMES, LOG_BLOCKED, UNREADY]) {
+  for (const condition of [...CONDITION_NAMES, LOG_BLOCKED, UNREADY, REPLICA_BEHIND]) {
     exposition.add("kqueuey_condition", active.has(condition) ? 1 : 0, { condition });
   }
   sources.calls.collect(exposition);
