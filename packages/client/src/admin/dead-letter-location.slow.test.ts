@@ -36,14 +36,17 @@ test("a store whose attempts a user has chosen stands for its own dead letters",
   expect(await locate("other")).toEqual({ store: "other.dead", source: "other" });
 });
 
-test("the dead letters that remain after attempts is turned off are found", async () => {
+test("the dead letters that remain after attempts is turned off are found and listed", async () => {
   const cluster = await start({ attempts: 1 });
   const { client, locate } = cluster;
   await deadLetter(cluster, "q", ["a"]);
   await client.setQueueAttributes("q", { attempts: 0 });
   expect(await locate("q")).toEqual({ store: "q.dead" });
+  const page = await client.peekMessages("q", { state: "dead" });
+  expect(page).toMatchObject({ queue: "q.dead", messages: [{ text: "a" }] });
   await client.createQueue("endless", { attributes: { attempts: 0 } });
   expect(await locate("endless")).toBeUndefined();
+  await expect(client.peekMessages("endless", { state: "dead" })).rejects.toThrow("no dead-letter");
 });
 
 test("a count leaves out the other messages of a shared store, and is a bound if some are unread", async () => {

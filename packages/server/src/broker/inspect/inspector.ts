@@ -4,7 +4,7 @@
  */
 
 import type { GroupId } from "@kqueuey/base";
-import { KQueueyError } from "@kqueuey/contract";
+import { KQueueyError, managedQueueNameOf } from "@kqueuey/contract";
 import type { JobView, PeekOrder, QueueId } from "@kqueuey/queue";
 import {
   queueId as asQueueId,
@@ -297,13 +297,15 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
     };
   }
 
-  /** Returns the name of the queue's dead-letter queue. */
+  /** Returns the name of the queue's dead-letter queue, or of the managed queue that `attempts` has left behind. */
   #deadLetterQueueOf(context: CallContext, queue: string): Promise<string> {
     return this.#calls.onQueue(context, queue, async (location) => {
       const { directory } = this.#calls;
       const { deadLetter } = await directory.attributesAtLeader(queue, location, context.signal);
       const name = deadLetter && (await directory.nameAtLeader(deadLetter, context.signal));
       if (name !== undefined) return name;
+      const managed = await directory.entryAtLeader(managedQueueNameOf(queue), context.signal);
+      if (managed?.state === "active") return managed.name;
       const text = `queue ${queue} has no dead-letter queue: failed messages are redelivered without a limit; set attempts to keep them as dead letters`;
       throw new KQueueyError("INVALID_ARGUMENT", text);
     });
