@@ -60,11 +60,13 @@ export function useLetterFilter(queue: string, state: PeekState, peek: Peek): Le
   );
   const groups = useMemo(() => {
     const present = groupByReason(found, failureOf);
-    // A chosen reason stays even without dead letters, because dropping it would widen the list and its actions.
+    // A chosen reason stays during a search without a match in it. Dropping it would widen the list and its actions.
     const isMissing = reason !== undefined && !present.some((group) => group.reason === reason);
     return isMissing ? [...present, { reason, letters: [] }] : present;
   }, [found, reason]);
   const chosen = groups.find((group) => group.reason === reason);
+  // Without a search, the reason is empty only if its last dead letter has gone.
+  if (wanted === "" && chosen?.letters.length === 0) setReason(undefined);
   return {
     typed,
     setTyped,
