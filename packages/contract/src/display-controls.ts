@@ -13,3 +13,10 @@ export function escapeDisplayControls(text: string): string {
     (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, "0")}`,
   );
 }
+
+/** Returns at most `length` code units from the start of a text, without cutting a character such as an emoji in two. */
+export function startOfText(text: string, length: number): string {
+  if (text.length <= length) return text;
+  const characters = new Intl.Segmenter("en").segment(text.slice(0, length + 2));
+  return text.slice(0, characters.containing(length)?.index);
+}

@@ -81,7 +81,7 @@ export {
   toDiagnosis,
 } from "./diagnosis.ts";
 export type { QueueDiagnosis } from "./diagnosis-facts.ts";
-export { escapeDisplayControls } from "./display-controls.ts";
+export { escapeDisplayControls, startOfText } from "./display-controls.ts";
 export { editDistance } from "./edit-distance.ts";
 export { decodeErrorPayload, encodeErrorPayload, errorToDetail } from "./error-detail.ts";
 export { errorFromText, errorWithReason, hasReason } from "./error-reasons.ts";
@@ -188,6 +188,7 @@ export { excludedBy, QUEUE_FEATURES, whyUnsupported } from "./queue-features.ts"
 export { redact } from "./redaction.ts";
 export type { PartitionKey } from "./routes.ts";
 export { groupOfReceipt, routeOfRequestId } from "./routes.ts";
+export { listGapQueues, mergeSearchGaps } from "./search-gaps.ts";
 export { isSqsNumber } from "./sqs-number.ts";
 export type { Frame, FrameHeader, FrameKind, Method, MethodName } from "./stream.ts";
 export {

@@ -6,6 +6,7 @@ import type {
   FoundPage,
   SearchGap,
 } from "@kqueuey/client";
+import { mergeSearchGaps } from "@kqueuey/contract";
 import { type Command, Option } from "commander";
 import { parseDuration, parseTime } from "../../args/values.ts";
 import {
@@ -107,8 +108,7 @@ async function search(
       const page = await client.findMessages(text, { cursor, ...query });
       for (const match of page.matches)
         distinct.set(`${match.holder} ${match.message.id} ${match.message.sequence}`, match);
-      gaps = gaps.filter(({ reason }) => reason !== "unfinished");
-      gaps.push(...page.gaps.filter((gap) => isNew(gap, gaps)));
+      gaps = mergeSearchGaps(gaps, page.gaps);
       totals.examined += page.examined;
       totals.queuesSearched += page.queuesSearched;
       progress.show({ done: totals.examined, fraction: undefined });
@@ -122,12 +122,6 @@ async function search(
     (one, other) => one.message.sentAtMs - other.message.sentAtMs,
   );
   return { matches, gaps, cursor, ...totals };
-}
-
-function isNew({ reason, queues }: SearchGap, known: readonly SearchGap[]): boolean {
-  return queues.some(
-    (name) => !known.some((gap) => gap.reason === reason && gap.queues.includes(name)),
-  );
 }
 
 function render(

@@ -1,7 +1,7 @@
 /** `kqueuey message peek`: lists messages without receiving them. */
 
 import type { ClusterClient, PeekedMessage, PeekedPage, PeekState } from "@kqueuey/client";
-import { ownerOfManagedQueue } from "@kqueuey/contract";
+import { ownerOfManagedQueue, startOfText } from "@kqueuey/contract";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { countParser, parseSize } from "../../args/values.ts";
 import {
@@ -186,7 +186,9 @@ export function bodyPreview({ isLost, text, body, bodyLength }: PeekedMessage): 
   if (isLost) return "(lost: see `kqueuey cluster lost`)";
   const shown = text ?? `${Buffer.from(body).toString("base64")} (base64)`;
   const isComplete = shown.length <= SHOWN_LENGTH && body.length === bodyLength;
-  return isComplete ? shown : `${shown.slice(0, SHOWN_LENGTH)}… (${formatCount(bodyLength)} bytes)`;
+  return isComplete
+    ? shown
+    : `${startOfText(shown, SHOWN_LENGTH)}… (${formatCount(bodyLength)} bytes)`;
 }
 
 /** Converts a peeked message to the JSON of `receive --json`, without the fields of a delivery. */

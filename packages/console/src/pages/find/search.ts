@@ -1,5 +1,9 @@
 /** Runs a search across all queues. It makes a few bounded calls for each request of the user, and never polls. */
-import type { FindMessagesRequest, FindMessagesResponse } from "@kqueuey/contract";
+import {
+  type FindMessagesRequest,
+  type FindMessagesResponse,
+  mergeSearchGaps,
+} from "@kqueuey/contract";
 import { useEffect, useState } from "react";
 import { inspectApi } from "../../api/clients.ts";
 import { type Problem, problemOf } from "../../api/problem.ts";
@@ -78,12 +82,11 @@ export async function continueSearch(
 }
 
 function append(before: Found, page: Found): Found {
-  const gaps = [...before.gaps.filter(({ reason }) => reason !== "unfinished"), ...page.gaps];
   return {
     matches: withoutRepeats([...before.matches, ...page.matches]).sort(
       (a, b) => Number(a.message?.sentAtMs) - Number(b.message?.sentAtMs),
     ),
-    gaps: [...new Map(gaps.map((gap) => [gap.text, gap])).values()],
+    gaps: mergeSearchGaps(before.gaps, page.gaps),
     examined: before.examined + page.examined,
     cursor: page.cursor,
   };

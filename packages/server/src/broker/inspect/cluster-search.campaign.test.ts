@@ -96,6 +96,8 @@ test.each([true, false])(
     const path = ["done finished done", "failed finished dead", "failed dead", "waits available"];
     expect(pathOf(await bench.find(messageId, { by: "id" }))).toEqual(path);
     expect(pathOf(await bench.find(messageId.slice(0, 8)))).toEqual(path);
+    expect(pathOf(await bench.find(messageId.slice(0, 8), { by: "id" }))).toEqual(path);
+    expect(pathOf(await bench.find(messageId.slice(0, 7), { by: "id" }))).toEqual([]);
   },
 );
 

@@ -1,5 +1,5 @@
 /** Compares messages with the query of a search, and collects the matches and the gaps of one call. */
-import { ownerOfManagedQueue } from "@kqueuey/contract";
+import { listGapQueues, ownerOfManagedQueue } from "@kqueuey/contract";
 import type { Host } from "../../host/host-port.ts";
 import type { FindQuery, FoundMessage, FoundPage, SearchGap } from "../find-api.ts";
 import type { PeekedMessage } from "../inspect-api.ts";
@@ -14,8 +14,6 @@ export const RETURNED_BODY_BYTES = 1_024;
 const ID_PREFIX_LENGTH_MIN = 8;
 /** The deduplication keys that a FIFO queue generates, which are as random as ids. */
 const GENERATED_KEY = /^([0-9a-f]{64}|[0-9a-f]{32}-\d+)$/;
-/** The number of queues that the sentence of a gap names. */
-const NAMES_SHOWN = 5;
 
 type Reason = SearchGap["reason"];
 
@@ -83,7 +81,7 @@ export class SearchResults {
   toPage(cursor: string, hasMoreQueues: boolean): FoundPage {
     const gaps = [...this.#gaps].map(([reason, names]): SearchGap => {
       const queues = [...names].sort();
-      return { reason, queues, text: this.#describe(reason, listOf(queues), hasMoreQueues) };
+      return { reason, queues, text: this.#describe(reason, listGapQueues(queues), hasMoreQueues) };
     });
     return {
       matches: this.#matches.sort(inTimeOrder),
@@ -99,10 +97,12 @@ export class SearchResults {
     const { by, text } = this.#query;
     const { messageId, publishId = "", deduplicationId: key = "" } = message;
     const wanted = this.#lowerText;
-    if (by === "id") return messageId === wanted || publishId === wanted;
+    const isId =
+      wanted.length >= ID_PREFIX_LENGTH_MIN &&
+      (messageId.startsWith(wanted) || publishId.startsWith(wanted));
+    if (by === "id") return isId;
     if (by !== undefined) return text === (by === "key" ? key : message.groupId);
-    const isIdPrefix = messageId.startsWith(wanted) || publishId.startsWith(wanted);
-    if (key === text || (isIdPrefix && wanted.length >= ID_PREFIX_LENGTH_MIN)) return true;
+    if (key === text || isId) return true;
     // The name of a worker is left out too, because it has a process id.
     const deduplicationId = GENERATED_KEY.test(key) ? undefined : key;
     const { isMatch, gaps } = await this.#matcher.compare({
@@ -151,9 +151,4 @@ function inTimeOrder(one: FoundMessage, other: FoundMessage): number {
     endOf(one) - endOf(other) ||
     one.queue.localeCompare(other.queue, "en")
   );
-}
-
-function listOf(queues: readonly string[]): string {
-  const rest = queues.length - NAMES_SHOWN;
-  return queues.slice(0, NAMES_SHOWN).join(", ") + (rest > 0 ? ` and ${rest} more` : "");
 }
