@@ -33,6 +33,7 @@ import { addReceive } from "./commands/message/receive.ts";
 import { addRelease } from "./commands/message/release.ts";
 import { addMessageResult } from "./commands/message/result.ts";
 import { addSend } from "./commands/message/send.ts";
+import { addMessageShow } from "./commands/message/show.ts";
 import { addMoveCommand } from "./commands/move/move.ts";
 import { addStatefulSet } from "./commands/node/statefulset.ts";
 import { addQueueCreate } from "./commands/queue/create.ts";
@@ -146,6 +147,7 @@ function addMessage(program: Command, context: CliContext): void {
     .addHelpText("after", exampleText(["kqueuey message peek orders"]));
   for (const add of [
     addMessagePeek,
+    addMessageShow,
     addMessageExplain,
     addMessageCancel,
     addMessageReschedule,

@@ -9,9 +9,10 @@ import {
   withClient,
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
-import { definedPairs, type Pair, renderJobDetails } from "../../render/jobs.ts";
+import { definedPairs, renderJobDetails } from "../../render/jobs.ts";
 import { formatCount, formatTime, renderPairs } from "../../render/table.ts";
-import { bodyPreview, messageToJson } from "../message/peek.ts";
+import { messageToJson } from "../message/peek.ts";
+import { contentPairs } from "../message/show.ts";
 import {
   EXAMPLE_ID,
   expandDeadLetterIds,
@@ -56,9 +57,6 @@ export function addDlqShow(parent: Command, context: CliContext): void {
 }
 
 function renderMessage(message: PeekedMessage): string {
-  const attributes = Object.entries(message.attributes).map(
-    ([name, value]): Pair => [`attribute ${name}`, formatValue(value)],
-  );
   return renderPairs(
     definedPairs([
       ["message id", message.id],
@@ -66,14 +64,7 @@ function renderMessage(message: PeekedMessage): string {
       ["sent", message.isLost ? undefined : formatTime(message.sentAtMs)],
       ["attempts", formatCount(message.attempts)],
       ["reason", reasonOf(message)],
-      ["group", message.groupId],
-      ["key", message.deduplicationId],
-      ...attributes,
-      ["body", message.isLost ? bodyPreview(message) : formatValue(message.text ?? message.body)],
+      ...contentPairs(message),
     ]),
   );
-}
-
-function formatValue(value: string | Uint8Array): string {
-  return typeof value === "string" ? value : `${Buffer.from(value).toString("base64")} (base64)`;
 }
