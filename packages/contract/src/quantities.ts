@@ -54,10 +54,11 @@ export function parseSizeText(text: string): Parsed<number> {
   return { ok: false, reason: "must be a size, such as 1024, 256KiB or 1MiB" };
 }
 
-/** Parses a rate limit: 10/s, 600/m or 5/30s. The reason for a failure starts with "must". */
+/** Parses a rate limit: 10/s, 600/m, 600/min or 5/30s. The reason for a failure starts with "must". */
 export function parseRateText(text: string): Parsed<CountPerPeriod> {
-  const [, digits = "", period = ""] = /^(\d{1,15}) ?\/ ?(\S+)$/.exec(text.trim()) ?? [];
+  const [, digits = "", written = ""] = /^(\d{1,15}) ?\/ ?(\S+)$/.exec(text.trim()) ?? [];
   const count = Number(digits);
+  const period = written.replace(/min$/, "m");
   const perMs = parseDurationText(/\d/.test(period) ? period : `1${period}`);
   if (count === 0 || !perMs.ok || perMs.value === 0) {
     return { ok: false, reason: "must be a whole number per period, such as 10/s, 600/m or 1/30s" };

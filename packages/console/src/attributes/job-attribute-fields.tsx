@@ -92,7 +92,7 @@ function LimitsFields({ jobs, whyNoQueueLimit }: LimitsFieldsProps): ReactNode {
         <LimitFields name="groupLimit" limit={jobs?.groupLimit} />
         <Field
           label="Groups with their own limit"
-          hint="One per line, such as acme rate=50/s burst=100 in-flight=5, or acme unlimited"
+          hint="One per line, such as acme rate=50/s burst=100 in-flight=5, or acme corp unlimited"
         >
           <textarea
             name="overrides"
@@ -120,7 +120,12 @@ function LimitFields({ name, limit }: LimitFieldsProps): ReactNode {
         <input name={`${name}-rate`} defaultValue={rate} spellCheck={false} autoComplete="off" />
       </Field>
       <Field label="Burst">
-        <input name={`${name}-burst`} inputMode="numeric" defaultValue={burst} />
+        <input
+          name={`${name}-burst`}
+          inputMode="numeric"
+          placeholder="automatic"
+          defaultValue={burst}
+        />
       </Field>
       <Field label="In flight">
         <input name={`${name}-in-flight`} inputMode="numeric" defaultValue={inFlight} />

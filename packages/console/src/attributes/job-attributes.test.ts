@@ -16,7 +16,13 @@ const LIMITED = create(DescribeQueueResponseSchema, {
       limit: { inFlight: 1_000, rate: { count: 100, perMs: 1_000, burst: 5 } },
       groupLimit: { rate: { count: 5, perMs: 90_000, burst: 2_000 } },
       groupOverrides: {
-        groups: { vip: {}, "a=b": { inFlight: 2, rate: { count: 1, perMs: 250, burst: 9 } } },
+        groups: {
+          vip: {},
+          "acme corp": {},
+          ' "x" rate=1/s \\': { inFlight: 1 },
+          unlimited: {},
+          "a=b": { inFlight: 2, rate: { count: 1, perMs: 250, burst: 9 } },
+        },
       },
       maxMessages: 10_000,
       strictPriority: true,
@@ -33,15 +39,28 @@ test("an untouched form changes no job attribute", () => {
   expect([changesOf(PLAIN), changesOf(LIMITED)]).toEqual([{}, {}]);
 });
 
-test("a default burst follows an edited rate, and a burst that the user chose stays", () => {
-  expect(changesOf(LIMITED, { "limit-rate": "60/m", "groupLimit-rate": "1/s" })).toEqual({
-    limit: { inFlight: 1_000, rate: { count: 60, perMs: 60_000, burst: 0 } },
+test("an edited rate keeps the burst, even if that was the default of the old rate", () => {
+  expect(changesOf(LIMITED, { "limit-rate": "60/min", "groupLimit-rate": "1/s" })).toEqual({
+    limit: { inFlight: 1_000, rate: { count: 60, perMs: 60_000, burst: 5 } },
     groupLimit: { inFlight: 0, rate: { count: 1, perMs: 1_000, burst: 2_000 } },
   });
 });
 
+test("a group id with spaces can be typed with or without quotes", () => {
+  expect(changesOf(PLAIN, { overrides: 'acme corp in-flight=2\n"a  b=c" unlimited' })).toEqual({
+    groupOverrides: { groups: { "acme corp": { inFlight: 2 }, "a  b=c": { inFlight: 0 } } },
+  });
+});
+
 test("an emptied field turns its job attribute off", () => {
-  const names = ["retry-initial", "limit-rate", "limit-in-flight", "overrides", "maxMessages"];
+  const names = [
+    "retry-initial",
+    "limit-rate",
+    "limit-burst",
+    "limit-in-flight",
+    "overrides",
+    "maxMessages",
+  ];
   expect(changesOf(LIMITED, Object.fromEntries(names.map((name) => [name, ""])))).toEqual({
     retry: { initialMs: 0 },
     limit: { inFlight: 0 },

@@ -32,17 +32,17 @@ interface ReportedLimit {
 /** Describes a limit: `10/s, bursts of 20, 5 in flight`. */
 export function describeLimit(limit: ReportedLimit): string {
   const { rate, burst, inFlight } = textsOf(limit);
-  const parts = [rate, burst && `bursts of ${burst}`, inFlight && `${inFlight} in flight`];
-  return parts.filter((part) => part !== "").join(", ") || "no limit";
+  const hasOwnBurst = burst !== "" && limit.rate && limit.rate.burst !== defaultBurst(limit.rate);
+  const parts = [rate, hasOwnBurst && `bursts of ${burst}`, inFlight && `${inFlight} in flight`];
+  return parts.filter(Boolean).join(", ") || "no limit";
 }
 
-/** Returns the parts of a limit for editing. A default burst is left empty, so that it follows an edited rate. */
+/** Returns the parts of a limit for editing. Even a default burst is filled in, so that it outlasts a new rate. */
 export function textsOf(limit: ReportedLimit | undefined): LimitTexts {
   const { rate, inFlight = 0 } = limit ?? {};
-  const hasOwnBurst = rate !== undefined && rate.burst !== 0 && rate.burst !== defaultBurst(rate);
   return {
     rate: rate === undefined ? "" : formatRateText(rate),
-    burst: hasOwnBurst ? count(rate.burst) : "",
+    burst: rate?.burst ? count(rate.burst) : "",
     inFlight: inFlight === 0 ? "" : count(inFlight),
   };
 }
@@ -72,10 +72,18 @@ export function overridesText(groups: Readonly<Record<string, ReportedLimit>>): 
       burst && `burst=${burst}`,
       inFlight && `in-flight=${inFlight}`,
     ];
-    return `${group} ${parts.filter((part) => part !== "").join(" ") || "unlimited"}`;
+    return `${quoteGroup(group)} ${parts.filter((part) => part !== "").join(" ") || "unlimited"}`;
   });
   return lines.toSorted().join("\n");
 }
+
+/** Writes a group id as a JSON string if it would otherwise not be read back as it is. */
+function quoteGroup(group: string): string {
+  return /^"|\s/.test(group) ? JSON.stringify(group) : group;
+}
+
+/** A line starts with a group id, which is either a JSON string or the text before the first setting. */
+const OVERRIDE = /^(?:("(?:[^"\\\p{Cc}]|\\["\\])*")|(\S.*?))(?:\s+((?:[\w-]+=|unlimited$).*))?$/u;
 
 /** Parses the format of `overridesText`. Returns the limits by group id, or an error message. */
 export function parseOverrides(text: string): Record<string, LimitValue> | string {
@@ -84,8 +92,9 @@ export function parseOverrides(text: string): Record<string, LimitValue> | strin
   if (lines.length > max) return `At most ${count(max)} groups can have their own limit.`;
   const groups = new Map<string, LimitValue>();
   for (const line of lines) {
-    const [group = "", ...words] = line.trim().split(/\s+/);
-    const limit = parseOverride(words);
+    const [, quoted, plain = "", settings = ""] = OVERRIDE.exec(line.trim()) ?? [];
+    const group = quoted === undefined ? plain : String(JSON.parse(quoted));
+    const limit = parseOverride(settings.split(/\s+/));
     if (typeof limit === "string") return `Group ${group}: ${limit}`;
     if (groups.has(group)) return `Group ${group} is listed twice.`;
     groups.set(group, limit);

@@ -52,6 +52,8 @@ export function Form(props: FormProps): ReactNode {
           type="submit"
           className={`button ${isDangerous ? "button--danger" : "button--main"}`}
           disabled={isBusy || !isReady}
+          // The second click of a double click must not answer a conflict that the first one has brought up.
+          onClick={(event) => event.detail > 1 && event.preventDefault()}
         >
           {action}
         </button>

@@ -2,8 +2,10 @@
 import {
   type DescribeQueueResponse,
   isFifoQueueName,
+  isTextId,
   JOB_LIMITS,
   type NewMessage,
+  TEXT_ID_FORM,
 } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { whyUnavailable } from "../attributes/availability.ts";
@@ -108,8 +110,14 @@ const DURATIONS = [
   ["keepResultMs", "keep-result", "The time to keep the result"],
 ] as const;
 
-/** Returns the fields to add to a message, or an error message. A message without options gets no `job`. */
-export function jobOptionsIn(form: FormData): { job?: NewJobOptions; groupId?: string } | string {
+/**
+ * Returns the fields to add to a message, or an error message. A message without options gets no `job`. `before` is the
+ * message that is being edited, if any.
+ */
+export function jobOptionsIn(
+  form: FormData,
+  before?: NewMessage,
+): { job?: NewJobOptions; groupId?: string } | string {
   const job: { -readonly [Name in keyof NewJobOptions]: NewJobOptions[Name] } = {};
   for (const [option, name, label] of DURATIONS) {
     const ms = optionalDurationIn(form, name, label, JOB_LIMITS[option]);
@@ -118,7 +126,8 @@ export function jobOptionsIn(form: FormData): { job?: NewJobOptions; groupId?: s
   }
   const priority = textIn(form, "priority");
   if (priority !== "" && priority !== "normal") job.priority = priority;
-  const slot = textIn(form, "slot").trim();
+  const slot = idIn(form, "slot", before?.job?.uniqueSlot || before?.job?.slot);
+  if (slot !== "" && !isTextId(slot)) return `The slot must have ${TEXT_ID_FORM}.`;
   if (form.has("unique")) {
     if (slot === "") return "“Do not replace” needs a slot.";
     if (job.maxDelayMs !== undefined)
@@ -126,6 +135,13 @@ export function jobOptionsIn(form: FormData): { job?: NewJobOptions; groupId?: s
     job.uniqueSlot = slot;
   } else if (slot !== "") job.slot = slot;
   else if (job.maxDelayMs !== undefined) return "A maximum postponement needs a slot.";
-  const groupId = textIn(form, "group").trim();
+  const groupId = idIn(form, "group", before?.groupId);
+  if (groupId !== "" && !isTextId(groupId)) return `The message group must have ${TEXT_ID_FORM}.`;
   return { ...(Object.keys(job).length > 0 && { job }), ...(groupId !== "" && { groupId }) };
+}
+
+/** Reads an id without the spaces around it, unless it is the `stored` id, which may have such spaces. */
+function idIn(form: FormData, name: string, stored: string | undefined): string {
+  const text = textIn(form, name);
+  return text === stored ? text : text.trim();
 }

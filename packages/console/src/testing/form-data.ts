@@ -23,7 +23,7 @@ export function submittedForm<Props extends object>(
       values[partOf(tag, "name")] = partOf(tag, "value");
   }
   for (const [, tag = "", text = ""] of page.matchAll(/<textarea ([^>]*)>([^<]*)</g)) {
-    values[partOf(tag, "name")] = text;
+    values[partOf(tag, "name")] = text.replaceAll("&quot;", '"');
   }
   for (const [, tag = "", options = ""] of page.matchAll(/<select ([^>]*)>(.*?)<\/select>/g)) {
     const chosen = options.split("<option ").find((option) => option.includes("selected"));

@@ -1,5 +1,5 @@
 /** Formats numbers, durations, sizes and timestamps for display. */
-import { escapeDisplayControls } from "@kqueuey/contract";
+import { escapeDisplayControls, startOfText } from "@kqueuey/contract";
 
 const COUNT = new Intl.NumberFormat("en-US");
 const SHORT = new Intl.NumberFormat("en-US", { notation: "compact", maximumFractionDigits: 1 });
@@ -88,6 +88,13 @@ export function plural(value: number, noun: string): string {
 export function sentence(text: string): string {
   const first = escapeDisplayControls(text.charAt(0).toUpperCase() + text.slice(1));
   return /[.!?]$/.test(first) ? first : `${first}.`;
+}
+
+const EXCERPT_LENGTH = 160;
+
+/** Returns the start of an untrusted text as one line. */
+export function excerpt(text: string): string {
+  return escapeDisplayControls(startOfText(text, EXCERPT_LENGTH).replace(/\s+/g, " "));
 }
 
 const CLOCK = new Intl.DateTimeFormat("en-GB", { dateStyle: "medium", timeStyle: "medium" });

@@ -1,22 +1,17 @@
 /** The dialog that changes a queue's retry policy, limits, maximum length, expiry and priority order. */
-import { Toast } from "@base-ui/react/toast";
-import type { DescribeQueueResponse } from "@kqueuey/contract";
-import { type ReactNode, useState } from "react";
-import { queueApi } from "../../api/clients.ts";
+import type { QueueAttributes } from "@kqueuey/contract";
+import type { ReactNode } from "react";
 import { JobAttributeFields } from "../../attributes/job-attribute-fields.tsx";
 import { jobChangesIn } from "../../attributes/job-attributes.ts";
 import { Dialog } from "../../components/dialog.tsx";
-import { Form } from "../../components/form.tsx";
-
-interface DeliverySettingsProps {
-  readonly description: DescribeQueueResponse;
-  readonly isOpen: boolean;
-  readonly onClose: () => void;
-  readonly onChange: () => void;
-}
+import {
+  type AttributeChanges,
+  type AttributesDialogProps,
+  AttributesForm,
+} from "./attributes-form.tsx";
 
 /** Shows the form in a dialog. */
-export function DeliverySettings({ isOpen, ...rest }: DeliverySettingsProps): ReactNode {
+export function DeliverySettings({ isOpen, ...rest }: AttributesDialogProps): ReactNode {
   return (
     <Dialog
       isOpen={isOpen}
@@ -24,31 +19,15 @@ export function DeliverySettings({ isOpen, ...rest }: DeliverySettingsProps): Re
       title={`Retries and limits of ${rest.description.queue}`}
       text="Leave a field empty to turn its feature off."
     >
-      <DeliverySettingsForm {...rest} />
+      <AttributesForm {...rest} changesIn={changesIn}>
+        {(description) => <JobAttributeFields description={description} />}
+      </AttributesForm>
     </Dialog>
   );
 }
 
-function DeliverySettingsForm(props: Omit<DeliverySettingsProps, "isOpen">): ReactNode {
-  const { onChange, onClose } = props;
-  const toasts = Toast.useToastManager();
-  // Compare with the attributes at the time the dialog opened, so that saving does not undo a concurrent change.
-  const [before] = useState(props.description);
-  const { queue } = before;
-  const save = async (form: FormData): Promise<string | undefined> => {
-    const jobs = jobChangesIn(form, before.attributes?.jobs);
-    if (typeof jobs === "string") return jobs;
-    if (Object.keys(jobs).length > 0) {
-      await queueApi.setQueueAttributes({ queue, attributes: { jobs } });
-      toasts.add({ title: `Settings of ${queue} saved` });
-      onChange();
-    }
-    onClose();
-    return undefined;
-  };
-  return (
-    <Form action="Save" onSubmit={save} onCancel={onClose}>
-      <JobAttributeFields description={before} />
-    </Form>
-  );
+function changesIn(form: FormData, now: QueueAttributes | undefined): AttributeChanges | string {
+  const jobs = jobChangesIn(form, now?.jobs);
+  if (typeof jobs === "string") return jobs;
+  return Object.keys(jobs).length === 0 ? {} : { attributes: { jobs } };
 }

@@ -1,8 +1,11 @@
 /** The settings tab of the queue page. */
-import { Toast } from "@base-ui/react/toast";
-import { BASIC_SCALARS, type DescribeQueueResponse, withRetentionOff } from "@kqueuey/contract";
+import {
+  BASIC_SCALARS,
+  type DescribeQueueResponse,
+  type QueueAttributes,
+  withRetentionOff,
+} from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
-import { queueApi } from "../../api/clients.ts";
 import {
   AttributeFields,
   attributesIn,
@@ -14,11 +17,15 @@ import { jobFactsOf } from "../../attributes/job-attributes.ts";
 import { scalarFact } from "../../attributes/scalar-attribute.tsx";
 import { Dialog } from "../../components/dialog.tsx";
 import { Fact } from "../../components/fact.tsx";
-import { Form } from "../../components/form.tsx";
 import { Icon } from "../../components/icon.tsx";
 import { IfMayChange } from "../../components/if-may-change.tsx";
 import { Link } from "../../components/link.tsx";
 import { timestamp } from "../../text/format.ts";
+import {
+  type AttributeChanges,
+  type AttributesDialogProps,
+  AttributesForm,
+} from "./attributes-form.tsx";
 import { DeliverySettings } from "./delivery-settings.tsx";
 import { HistoryReach } from "./history-reach.tsx";
 
@@ -104,40 +111,21 @@ function factsOf({
   return facts;
 }
 
-interface EditProps extends SettingsProps {
-  readonly isOpen: boolean;
-  readonly onClose: () => void;
-}
-
-function Edit({ isOpen, ...rest }: EditProps): ReactNode {
+function Edit({ isOpen, ...rest }: AttributesDialogProps): ReactNode {
   const { description, onClose } = rest;
   return (
     <Dialog isOpen={isOpen} onClose={onClose} title={`Settings of ${description.queue}`}>
-      <EditForm {...rest} />
+      <AttributesForm {...rest} changesIn={changesIn}>
+        {({ attributes }) => (
+          <AttributeFields now={attributes} isFifo={attributes?.fifo !== undefined} />
+        )}
+      </AttributesForm>
     </Dialog>
   );
 }
 
-function EditForm({ description, onChange, onClose }: Omit<EditProps, "isOpen">): ReactNode {
-  const toasts = Toast.useToastManager();
-  const { queue } = description;
-  // Compare with the attributes at the time the dialog opened, so that saving does not undo a concurrent change.
-  const [before] = useState(description.attributes);
-  const save = async (form: FormData): Promise<string | undefined> => {
-    const attributes = attributesIn(form, before, before?.fifo);
-    if (typeof attributes === "string") return attributes;
-    const removeDeadLetter = removesDeadLetterPolicy(form, before);
-    if (removeDeadLetter || Object.keys(attributes).length > 0) {
-      await queueApi.setQueueAttributes({ queue, attributes, removeDeadLetter });
-      toasts.add({ title: `Settings of ${queue} saved` });
-      onChange();
-    }
-    onClose();
-    return undefined;
-  };
-  return (
-    <Form action="Save" onSubmit={save} onCancel={onClose}>
-      <AttributeFields now={before} isFifo={before?.fifo !== undefined} />
-    </Form>
-  );
+function changesIn(form: FormData, now: QueueAttributes | undefined): AttributeChanges | string {
+  const attributes = attributesIn(form, now, now?.fifo);
+  if (typeof attributes === "string") return attributes;
+  return { attributes, removeDeadLetter: removesDeadLetterPolicy(form, now) };
 }

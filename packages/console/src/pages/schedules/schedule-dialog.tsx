@@ -9,6 +9,7 @@ import {
 import { type ReactNode, useId, useState } from "react";
 import { jobApi } from "../../api/clients.ts";
 import { Dialog } from "../../components/dialog.tsx";
+import { EditForm } from "../../components/edit-form.tsx";
 import { Check, Duration, Field, Form, textIn } from "../../components/form.tsx";
 import { JobOptionFields } from "../../messages/job-options.tsx";
 import { timestamp } from "../../text/format.ts";
@@ -33,22 +34,71 @@ export function ScheduleDialog({ isOpen, ...rest }: ScheduleDialogProps): ReactN
     : undefined;
   return (
     <Dialog isOpen={isOpen} onClose={onClose} title={title} text={text}>
-      <ScheduleForm {...rest} />
+      {schedule === undefined ? (
+        <NewSchedule {...rest} />
+      ) : (
+        <EditSchedule {...rest} schedule={schedule} />
+      )}
     </Dialog>
   );
 }
 
-function ScheduleForm(props: Omit<ScheduleDialogProps, "isOpen">): ReactNode {
-  const { description, onClose, onChange } = props;
+type FormProps = Omit<ScheduleDialogProps, "isOpen">;
+
+function NewSchedule(props: FormProps): ReactNode {
+  const { description, onClose } = props;
+  const put = usePut(props);
+  const create = async (form: FormData): Promise<string | undefined> => {
+    const name = textIn(form, "name").trim();
+    const error = name === "" ? "Enter a schedule name." : await put(form, name);
+    if (error === undefined) onClose();
+    return error;
+  };
+  return (
+    <Form action="Save" onSubmit={create} onCancel={onClose}>
+      <Field label="Name" hint="Up to 80 characters.">
+        <input name="name" spellCheck={false} autoComplete="off" autoCapitalize="none" />
+      </Field>
+      <TimingFields definition={undefined} />
+      <MessageFields description={description} definition={undefined} />
+    </Form>
+  );
+}
+
+function EditSchedule(props: FormProps & { readonly schedule: Schedule }): ReactNode {
+  const { description, schedule, onClose } = props;
+  const { name } = schedule;
+  const put = usePut(props);
+  const reread = async (): Promise<Schedule | string> => {
+    const { schedules } = await jobApi.listSchedules({ queue: description.queue, name });
+    return schedules[0] ?? `The schedule ${name} has been deleted. Nothing was saved.`;
+  };
+  return (
+    <EditForm
+      value={schedule}
+      reread={reread}
+      onSave={(form, current) => put(form, name, current)}
+      onClose={onClose}
+    >
+      {({ definition }) => (
+        <>
+          <TimingFields definition={definition} />
+          <MessageFields description={description} definition={definition} />
+        </>
+      )}
+    </EditForm>
+  );
+}
+
+/** Returns the function that stores a form as a new schedule, or in place of `current`. It may return an error message. */
+function usePut({ description, onChange }: FormProps) {
   const toasts = Toast.useToastManager();
-  // The list keeps refreshing behind the dialog, which must not change the fields.
-  const [before] = useState(props.schedule);
-  const save = async (form: FormData): Promise<string | undefined> => {
-    const name = before?.name ?? textIn(form, "name").trim();
-    if (name === "") return "Enter a schedule name.";
-    const definition = definitionIn(form, before?.definition);
+  return async (form: FormData, name: string, current?: Schedule): Promise<string | undefined> => {
+    const definition = definitionIn(form, current?.definition);
     if (typeof definition === "string") return definition;
-    const onlyIfMissing = before === undefined;
+    if (isFifoQueueName(description.queue) && !definition.message?.groupId)
+      return "Enter a message group.";
+    const onlyIfMissing = current === undefined;
     const request = { queue: description.queue, name, definition, onlyIfMissing };
     const { outcome, schedule } = await jobApi.putSchedule(request);
     onChange();
@@ -58,20 +108,8 @@ function ScheduleForm(props: Omit<ScheduleDialogProps, "isOpen">): ReactNode {
       title: `Schedule ${name} saved`,
       description: nextMs === undefined ? "" : `It runs next on ${timestamp(Number(nextMs))}.`,
     });
-    onClose();
     return undefined;
   };
-  return (
-    <Form action="Save" onSubmit={save} onCancel={onClose}>
-      {before === undefined && (
-        <Field label="Name" hint="Up to 80 characters.">
-          <input name="name" spellCheck={false} autoComplete="off" autoCapitalize="none" />
-        </Field>
-      )}
-      <TimingFields definition={before?.definition} />
-      <MessageFields description={description} definition={before?.definition} />
-    </Form>
-  );
 }
 
 interface FieldsProps {
@@ -142,7 +180,7 @@ function MessageFields({
           <input name="group" defaultValue={message?.groupId} spellCheck={false} />
         </Field>
       )}
-      <Field label="Attributes" hint="One per line, such as source: console">
+      <Field label="Attributes" hint="One per line, such as source: console or total (Number): 120">
         <textarea name="attributes" rows={2} defaultValue={attributesText(message)} {...code} />
       </Field>
       <Check

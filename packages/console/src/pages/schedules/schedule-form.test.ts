@@ -30,13 +30,16 @@ test("editing a schedule's timing keeps the parts of its message that the form c
   expect(create(ScheduleDefinitionSchema, definition).message).toEqual(BEFORE.message);
 });
 
-test("an edited attribute of a schedule keeps its type, and a removed one is gone", () => {
+test("an edited attribute of a schedule has the type that its line shows, and a removed one is gone", () => {
+  expect(SHOWN.attributes).toBe(
+    "signature (Binary): (binary data)\nnote: two lines\nsize (Number): 7",
+  );
   expect(
-    definitionIn(formWith({ ...SHOWN, body: "new", attributes: "size: 8" }), BEFORE),
+    definitionIn(formWith({ ...SHOWN, body: "new", attributes: "note (Number): 8" }), BEFORE),
   ).toMatchObject({
     message: {
       body: { case: "text", value: "new" },
-      attributes: [{ name: "size", type: "Number", value: { value: "8" } }],
+      attributes: [{ name: "note", type: "Number", value: { value: "8" } }],
     },
   });
 });

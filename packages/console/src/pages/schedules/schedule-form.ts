@@ -1,6 +1,6 @@
 /**
- * Reads a schedule from its form. The form shows only text, so a binary body, a typed attribute or a trace header of an
- * existing schedule is kept unless the user edits it.
+ * Reads a schedule from its form. The form shows only text, so a binary body, an attribute or a trace header of an
+ * existing schedule is kept as it is stored unless the user edits it.
  */
 import type { MessageInitShape } from "@bufbuild/protobuf";
 import {
@@ -13,7 +13,7 @@ import {
 } from "@kqueuey/contract";
 import { optionalDurationIn, textIn } from "../../components/form.tsx";
 import { jobOptionsIn } from "../../messages/job-options.tsx";
-import { attributesOf } from "../../messages/message-attributes.ts";
+import { attributesOf, type TextAttribute } from "../../messages/message-attributes.ts";
 
 type NewDefinition = MessageInitShape<typeof ScheduleDefinitionSchema>;
 
@@ -27,11 +27,13 @@ export function bodyText(message: NewMessage | undefined): string {
 
 /** Returns the text that the form shows for the attributes, one per line. */
 export function attributesText(message: NewMessage | undefined): string {
-  return (message?.attributes ?? []).map((one) => `${one.name}: ${valueText(one)}`).join("\n");
+  return (message?.attributes ?? []).map(attributeLine).join("\n");
 }
 
-function valueText({ value }: MessageAttribute): string {
-  return value.case === "text" ? value.value.replace(/\s+/g, " ").trim() || "(blank)" : BINARY;
+function attributeLine({ name, type, value }: MessageAttribute): string {
+  const text =
+    value.case === "text" ? value.value.replace(/\s+/g, " ").trim() || "(blank)" : BINARY;
+  return `${name}${type === "" || type === "String" ? "" : ` (${type})`}: ${text}`;
 }
 
 /** Returns the definition in the form, or an error message. `before` is the definition that is being edited. */
@@ -66,15 +68,10 @@ function messageIn(
 ): MessageInitShape<typeof NewMessageSchema> | string {
   const text = textIn(form, "body");
   if (text === "") return "The body must not be empty.";
-  const typed = attributesOf(textIn(form, "attributes"));
-  if (typeof typed === "string") return typed;
-  const options = jobOptionsIn(form);
+  const attributes = attributesIn(form, before?.attributes ?? []);
+  if (typeof attributes === "string") return attributes;
+  const options = jobOptionsIn(form, before);
   if (typeof options === "string") return options;
-  const attributes = typed.map((attribute) => {
-    const old = before?.attributes.find(({ name }) => name === attribute.name);
-    if (old !== undefined && valueText(old) === attribute.value.value) return old;
-    return old?.value.case === "text" ? { ...attribute, type: old.type } : attribute;
-  });
   const isSameBody = before !== undefined && text === bodyText(before);
   return {
     body: isSameBody ? before.body : { case: "text", value: text },
@@ -82,4 +79,18 @@ function messageIn(
     traceHeader: before?.traceHeader,
     ...options,
   };
+}
+
+function attributesIn(
+  form: FormData,
+  before: readonly MessageAttribute[],
+): (MessageAttribute | TextAttribute)[] | string {
+  const attributes: (MessageAttribute | TextAttribute)[] = [];
+  for (const line of textIn(form, "attributes").split("\n")) {
+    const unchanged = before.find((old) => attributeLine(old) === line.trim());
+    const read = unchanged === undefined ? attributesOf(line) : [unchanged];
+    if (typeof read === "string") return read;
+    attributes.push(...read);
+  }
+  return attributes;
 }

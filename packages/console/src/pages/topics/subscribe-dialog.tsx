@@ -5,6 +5,7 @@ import { type InputHTMLAttributes, type ReactNode, useCallback, useId, useState 
 import { queueApi, topicApi } from "../../api/clients.ts";
 import { usePolling } from "../../api/live.ts";
 import { Dialog } from "../../components/dialog.tsx";
+import { EditForm } from "../../components/edit-form.tsx";
 import { Check, Field, Form, textIn } from "../../components/form.tsx";
 import { useDebounced } from "../../components/search-field.tsx";
 
@@ -13,28 +14,15 @@ const SUGGESTIONS_REFRESH_MS = 60_000;
 
 interface SubscribeDialogProps {
   readonly topic: string;
-  readonly subscriptions: readonly Subscription[];
   /** Undefined for a new subscription. */
   readonly edited: Subscription | undefined;
   readonly onClose: () => void;
 }
 
 /** Edits the settings of one subscription. It refuses to replace a subscription that the user did not open. */
-export function SubscribeDialog({
-  topic,
-  subscriptions,
-  edited,
-  onClose,
-}: SubscribeDialogProps): ReactNode {
+export function SubscribeDialog({ topic, edited, onClose }: SubscribeDialogProps): ReactNode {
   const toasts = Toast.useToastManager();
-  const subscribe = async (form: FormData): Promise<string | undefined> => {
-    const queue = edited?.queue ?? textIn(form, "queue").trim();
-    if (
-      edited === undefined &&
-      subscriptions.some((each) => each.queue === queue && !each.isDraining)
-    ) {
-      return `${queue} is already subscribed. Choose Edit in its menu to change the subscription.`;
-    }
+  const subscribe = async (form: FormData, queue: string): Promise<undefined> => {
     await topicApi.subscribe({
       topic,
       queue,
@@ -44,6 +32,12 @@ export function SubscribeDialog({
       envelope: form.has("envelope"),
     });
     toasts.add({ title: edited === undefined ? `${queue} subscribed` : "Subscription saved" });
+  };
+  const create = async (form: FormData): Promise<string | undefined> => {
+    const queue = textIn(form, "queue").trim();
+    if ((await readSubscription(topic, queue)) !== undefined)
+      return `${queue} is already subscribed. Choose Edit in its menu to change the subscription.`;
+    await subscribe(form, queue);
     onClose();
     return undefined;
   };
@@ -55,20 +49,33 @@ export function SubscribeDialog({
       title={title}
       text="It applies to the messages that are published from now on."
     >
-      <Form
-        action={edited === undefined ? "Subscribe" : "Save"}
-        onSubmit={subscribe}
-        onCancel={onClose}
-      >
-        {edited === undefined && (
+      {edited === undefined ? (
+        <Form action="Subscribe" onSubmit={create} onCancel={onClose}>
           <Field label="Queue">
             <QueueInput name="queue" />
           </Field>
-        )}
-        <Fields edited={edited} />
-      </Form>
+          <Fields edited={undefined} />
+        </Form>
+      ) : (
+        <EditForm
+          value={edited}
+          reread={async () =>
+            (await readSubscription(topic, edited.queue)) ??
+            `${edited.queue} has been unsubscribed. Nothing was saved.`
+          }
+          onSave={(form) => subscribe(form, edited.queue)}
+          onClose={onClose}
+        >
+          {(subscription) => <Fields edited={subscription} />}
+        </EditForm>
+      )}
     </Dialog>
   );
+}
+
+async function readSubscription(topic: string, queue: string): Promise<Subscription | undefined> {
+  const { subscriptions } = await topicApi.describeTopic({ topic });
+  return subscriptions.find((each) => each.queue === queue && !each.isDraining);
 }
 
 function Fields({ edited }: Pick<SubscribeDialogProps, "edited">): ReactNode {

@@ -1,0 +1,63 @@
+/** The form behind both dialogs that change a queue's attributes. */
+import { Toast } from "@base-ui/react/toast";
+import type { MessageInitShape } from "@bufbuild/protobuf";
+import type {
+  DescribeQueueResponse,
+  QueueAttributes,
+  SetQueueAttributesRequestSchema,
+} from "@kqueuey/contract";
+import type { ReactNode } from "react";
+import { queueApi } from "../../api/clients.ts";
+import { EditForm } from "../../components/edit-form.tsx";
+
+/** What the dialogs get from the settings tab. */
+export interface AttributesDialogProps {
+  readonly description: DescribeQueueResponse;
+  readonly isOpen: boolean;
+  readonly onClose: () => void;
+  readonly onChange: () => void;
+}
+
+/** The attributes to write. */
+export type AttributeChanges = Pick<
+  MessageInitShape<typeof SetQueueAttributesRequestSchema>,
+  "attributes" | "removeDeadLetter"
+>;
+
+interface AttributesFormProps extends Omit<AttributesDialogProps, "isOpen"> {
+  /** Returns how the form differs from the attributes `now`, or an error message. */
+  readonly changesIn: (
+    form: FormData,
+    now: QueueAttributes | undefined,
+  ) => AttributeChanges | string;
+  readonly children: (description: DescribeQueueResponse) => ReactNode;
+}
+
+/** Writes the attributes that the user has changed. */
+export function AttributesForm(props: AttributesFormProps): ReactNode {
+  const { description, changesIn, onChange, onClose, children } = props;
+  const { queue } = description;
+  const toasts = Toast.useToastManager();
+  const save = async (
+    form: FormData,
+    current: DescribeQueueResponse,
+  ): Promise<string | undefined> => {
+    const changes = changesIn(form, current.attributes);
+    if (typeof changes === "string") return changes;
+    if (changes.removeDeadLetter || Object.keys(changes.attributes ?? {}).length > 0)
+      await queueApi.setQueueAttributes({ queue, ...changes });
+    toasts.add({ title: `Settings of ${queue} saved` });
+    onChange();
+    return undefined;
+  };
+  return (
+    <EditForm
+      value={description}
+      reread={() => queueApi.describeQueue({ queue })}
+      onSave={save}
+      onClose={onClose}
+    >
+      {children}
+    </EditForm>
+  );
+}
