@@ -1,4 +1,6 @@
 /** Formats a message body as text, indented JSON or a hex dump. */
+import { base64Encode } from "@bufbuild/protobuf/wire";
+import { escapeDisplayControls } from "@kqueuey/contract";
 
 /** A message body. */
 export interface Body {
@@ -20,6 +22,21 @@ export function bodyOf(
   if (body.case === "text")
     return { text: body.value, bytes: new TextEncoder().encode(body.value) };
   return { text: undefined, bytes: body.case === "data" ? body.value : new Uint8Array() };
+}
+
+/** Escapes control characters for display. That includes a carriage return, which a browser would hide or replace. */
+export function withVisibleControls(text: string): string {
+  return escapeDisplayControls(text).replaceAll("\r", "\\u000d");
+}
+
+/** Returns the name of the file to which a body or an attribute is downloaded. */
+export function fileNameOf(name: string, { text }: Body): string {
+  return `${name}.${text === undefined ? "bin" : "txt"}`;
+}
+
+/** Returns the bytes in Base64. */
+export function asBase64({ bytes }: Body): string {
+  return base64Encode(bytes);
 }
 
 /** Returns the body as indented JSON, or undefined if it is not a JSON object or array. */

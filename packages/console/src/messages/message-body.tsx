@@ -1,10 +1,19 @@
 /** The viewer for a message body. */
 import { Toggle } from "@base-ui/react/toggle";
 import { ToggleGroup } from "@base-ui/react/toggle-group";
-import { escapeDisplayControls, type PeekedMessage } from "@kqueuey/contract";
-import { type ReactNode, useState } from "react";
+import type { PeekedMessage } from "@kqueuey/contract";
+import { type ReactNode, useMemo, useState } from "react";
+import { DownloadButton } from "../components/download-button.tsx";
+import { LongText } from "../components/long-text.tsx";
 import { bytes } from "../text/format.ts";
-import { asHex, asJson, type BodyView, bodyOf } from "./body-views.ts";
+import {
+  asHex,
+  asJson,
+  type BodyView,
+  bodyOf,
+  fileNameOf,
+  withVisibleControls,
+} from "./body-views.ts";
 
 const VIEWS: readonly (readonly [BodyView, string])[] = [
   ["text", "Text"],
@@ -12,20 +21,34 @@ const VIEWS: readonly (readonly [BodyView, string])[] = [
   ["hex", "Hex"],
 ];
 
+const SHOWN_LENGTH = 65_536;
+
 interface MessageBodyProps {
   readonly message: Pick<PeekedMessage, "body" | "bodyLength" | "isLost">;
   /** The accessible name of the content. */
   readonly label?: string;
+  /** The name of the downloaded file, without its extension. */
+  readonly name: string;
+  /** Why only the start of the body is available, if that is so. */
+  readonly whyCut?: string;
 }
 
-/** Shows a body as text, JSON or hex. The content is always rendered as plain text, never as HTML. */
-export function MessageBody({ message, label = "Body" }: MessageBodyProps): ReactNode {
+/** Shows a body as text, JSON or hex, and offers it for download. The content is always rendered as plain text, never as HTML. */
+export function MessageBody({
+  message,
+  label = "Body",
+  name,
+  whyCut,
+}: MessageBodyProps): ReactNode {
   const [chosen, setChosen] = useState<BodyView>();
-  const body = bodyOf(message.body);
+  const body = useMemo(() => bodyOf(message.body), [message.body]);
   const { text } = body;
-  const json = asJson(body);
+  const json = useMemo(() => asJson(body), [body]);
   const view = chosen ?? (json !== undefined ? "json" : text !== undefined ? "text" : "hex");
-  const shown = { text, json, hex: view === "hex" ? asHex(body) : "" };
+  const hex = useMemo(() => (view === "hex" ? asHex(body) : ""), [view, body]);
+  const shown = { text, json, hex };
+  const isCut = body.bytes.length < message.bodyLength;
+  const download = isCut ? "Download start" : "Download";
   if (message.isLost) return <p className="quiet">This message’s body is lost on all replicas.</p>;
   return (
     <div className="body">
@@ -36,22 +59,36 @@ export function MessageBody({ message, label = "Body" }: MessageBodyProps): Reac
           value={[view]}
           onValueChange={([next]) => next !== undefined && setChosen(next)}
         >
-          {VIEWS.map(([name, title]) => (
-            <Toggle key={name} value={name} disabled={shown[name] === undefined}>
+          {VIEWS.map(([each, title]) => (
+            <Toggle key={each} value={each} disabled={shown[each] === undefined}>
               {title}
             </Toggle>
           ))}
         </ToggleGroup>
         <span className="quiet">{bytes(message.bodyLength)}</span>
+        <DownloadButton
+          bytes={body.bytes}
+          fileName={fileNameOf(isCut ? `${name}-start` : name, body)}
+          label={download}
+        >
+          {download}
+        </DownloadButton>
       </div>
-      <textarea
-        className="code body__text"
-        aria-label={label}
-        readOnly
-        value={escapeDisplayControls(shown[view] ?? "")}
-      />
-      {message.bodyLength > body.bytes.length && (
-        <p className="quiet">The first {bytes(body.bytes.length)} are shown.</p>
+      <LongText text={shown[view] ?? ""} length={SHOWN_LENGTH}>
+        {(content) => (
+          <textarea
+            className="code body__text"
+            aria-label={label}
+            readOnly
+            wrap={view === "hex" ? "off" : "soft"}
+            value={withVisibleControls(content)}
+          />
+        )}
+      </LongText>
+      {isCut && (
+        <p className="quiet">
+          Only the first {bytes(body.bytes.length)} are available. {whyCut}
+        </p>
       )}
     </div>
   );

@@ -6,19 +6,15 @@ import {
   ownerOfManagedQueue,
   type PeekedMessage,
 } from "@kqueuey/contract";
-import { type ReactNode, useEffect, useState } from "react";
-import { inspectApi } from "../api/clients.ts";
+import { type ReactNode, useState } from "react";
 import { failureOf, sourceOf } from "../api/dead-letter.ts";
 import { Fact } from "../components/fact.tsx";
 import { Link } from "../components/link.tsx";
-import { duration, plural, timestamp } from "../text/format.ts";
+import { duration, excerpt, plural, timestamp } from "../text/format.ts";
 import { AttemptList } from "./attempt-list.tsx";
-import { bodyOf } from "./body-views.ts";
+import { AttributeFacts } from "./attribute-facts.tsx";
 import { describeRun, outcomeOf } from "./finished.ts";
-import { MessageBody } from "./message-body.tsx";
-
-/** How much of a body an expanded entry shows. */
-const LIST_BODY_BYTES = 65_536;
+import { WholeBody } from "./whole-body.tsx";
 
 /** The controls on both sides of a list entry. */
 export interface RowControls {
@@ -92,7 +88,7 @@ function Entry({ queue, message, nowMs, controlsOf }: EntryProps): ReactNode {
               messageId={message.messageId}
               attempts={message.job?.attempts ?? []}
             />
-            <ExpandedBody queue={queue} message={message} />
+            <WholeBody queue={queue} message={message} />
             <Link to={{ page: "message", queue, id: message.messageId }}>View timeline</Link>
           </div>
         )}
@@ -102,39 +98,10 @@ function Entry({ queue, message, nowMs, controlsOf }: EntryProps): ReactNode {
   );
 }
 
-/** Shows a body, and loads more of it if the list holds only its start. */
-function ExpandedBody({ queue, message }: Pick<EntryProps, "queue" | "message">): ReactNode {
-  const [loaded, setLoaded] = useState<PeekedMessage>();
-  useEffect(() => {
-    const { body, bodyLength, messageId, sequence } = message;
-    if (message.finished !== undefined) return undefined;
-    if (bodyOf(body).bytes.length >= Math.min(bodyLength, LIST_BODY_BYTES)) return undefined;
-    const loading = new AbortController();
-    const request = {
-      queue,
-      state: "all",
-      after: sequence - 1n,
-      limit: 1,
-      bodyBytes: LIST_BODY_BYTES,
-    };
-    inspectApi.peekMessages(request, { signal: loading.signal }).then(
-      ({ messages }) => setLoaded(messages.find((found) => found.messageId === messageId)),
-      // The start of the body stays on the page, with a note that it is incomplete.
-      () => undefined,
-    );
-    return () => loading.abort();
-  }, [queue, message]);
-  return <MessageBody message={loaded ?? message} />;
-}
-
-const EXCERPT = 160;
-
 /** Returns the start of a body as one line. */
 export function excerptOf({ body, isLost }: PeekedMessage): string {
   if (isLost) return "(lost)";
-  if (body.case === "text")
-    return escapeDisplayControls(body.value.slice(0, EXCERPT).replace(/\s+/g, " "));
-  return "(binary data)";
+  return body.case === "text" ? excerpt(body.value) : "(binary data)";
 }
 
 /** Returns a message's group, its holder, and its times and attempts once it has finished. */
@@ -210,11 +177,7 @@ export function MessageFacts({ message }: { readonly message: PeekedMessage }): 
           {value}
         </Fact>
       ))}
-      {attributes.map(({ name, value }) => (
-        <Fact key={name} name={name}>
-          {value.case === "text" ? value.value : "(bytes)"}
-        </Fact>
-      ))}
+      <AttributeFacts attributes={attributes} />
     </dl>
   );
 }

@@ -17,6 +17,8 @@ export interface Lookup extends Found {
   readonly result: GetResultResponse | undefined;
 }
 
+/** The page polls the message, so it loads the rest of a longer body separately. */
+const BODY_BYTES = 2_048;
 const NOT_FOUND: Found = { message: undefined, receivesMax: undefined };
 
 /** Returns the explanation of a message's state and, if it may be read, the message or its record in the history. */
@@ -61,7 +63,7 @@ async function read(
   if (sequence === undefined) return { ...NOT_FOUND, message: explained.record };
   const where = deadLetterQueue ?? queue;
   const after = sequence - 1n;
-  const request = { queue: where, state: "all", after, limit: 1, bodyBytes: 262_144 };
+  const request = { queue: where, state: "all", after, limit: 1, bodyBytes: BODY_BYTES };
   const [{ messages }, { attributes }] = await Promise.all([
     inspectApi.peekMessages(request, { signal }),
     queueApi.describeQueue({ queue: where }, { signal }),

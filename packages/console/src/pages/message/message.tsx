@@ -5,8 +5,8 @@ import { usePolling } from "../../api/live.ts";
 import { useMayChange } from "../../components/if-may-change.tsx";
 import { Link } from "../../components/link.tsx";
 import { Loading } from "../../components/notice.tsx";
-import { MessageBody } from "../../messages/message-body.tsx";
 import { MessageFacts } from "../../messages/message-list.tsx";
+import { WholeBody } from "../../messages/whole-body.tsx";
 import { Page } from "../page.tsx";
 import { findMessage } from "./find-message.ts";
 import { MessageActions } from "./message-actions.tsx";
@@ -83,7 +83,7 @@ export function Message({ queue, id }: MessageProps): ReactNode {
       {message !== undefined && (
         <section className="panel" aria-label="Content">
           <MessageFacts message={message} />
-          <MessageBody message={message} />
+          <WholeBody queue={explained.deadLetterQueue ?? queue} message={message} />
         </section>
       )}
     </Page>

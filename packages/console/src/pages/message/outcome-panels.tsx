@@ -45,7 +45,11 @@ export function Result({ response }: { readonly response: GetResultResponse }): 
         {failure !== undefined && <Fact name="Last error">{failure}</Fact>}
       </dl>
       {bodyLength > 0 && (
-        <MessageBody label="Returned value" message={{ body: result, bodyLength, isLost: false }} />
+        <MessageBody
+          label="Returned value"
+          name="result"
+          message={{ body: result, bodyLength, isLost: false }}
+        />
       )}
     </section>
   );

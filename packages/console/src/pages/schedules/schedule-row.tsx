@@ -1,10 +1,10 @@
 /** One schedule in the list, with its next runs and its actions. */
 import { Toast } from "@base-ui/react/toast";
-import {
-  type DescribeQueueResponse,
-  escapeDisplayControls,
-  type Schedule,
-  type ScheduleDefinition,
+import type {
+  DescribeQueueResponse,
+  NewMessage,
+  Schedule,
+  ScheduleDefinition,
 } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
 import { jobApi, queueApi } from "../../api/clients.ts";
@@ -13,8 +13,11 @@ import { Confirm } from "../../components/confirm.tsx";
 import { Fact } from "../../components/fact.tsx";
 import { IfMayChange } from "../../components/if-may-change.tsx";
 import { Link } from "../../components/link.tsx";
+import { AttributeFacts } from "../../messages/attribute-facts.tsx";
+import { bodyOf } from "../../messages/body-views.ts";
+import { MessageBody } from "../../messages/message-body.tsx";
 import { goTo } from "../../routes.ts";
-import { duration, exactDuration, timestamp } from "../../text/format.ts";
+import { duration, exactDuration, excerpt, timestamp } from "../../text/format.ts";
 import { ScheduleDialog } from "./schedule-dialog.tsx";
 import { bodyText } from "./schedule-form.ts";
 
@@ -24,7 +27,6 @@ interface ActionsProps {
   readonly onChange: () => void;
 }
 
-const EXCERPT_LENGTH = 160;
 const MESSAGE_HIDDEN = "Hidden: your key lacks the inspect right.";
 
 /** Shows when a schedule runs and what it sends. All times are in the user's time zone. */
@@ -74,13 +76,37 @@ export function ScheduleRow({ nowMs, ...props }: ActionsProps & { nowMs: number 
           {definition?.message === undefined ? (
             <span className="quiet">{MESSAGE_HIDDEN}</span>
           ) : (
-            <code className="schedule__body">
-              {escapeDisplayControls(bodyText(definition.message).slice(0, EXCERPT_LENGTH))}
-            </code>
+            <code className="schedule__body">{excerpt(bodyText(definition.message))}</code>
           )}
         </Fact>
       </dl>
+      {definition?.message && <WholeMessage name={name} message={definition.message} />}
     </article>
+  );
+}
+
+/** A body can be large, so it is rendered only while the section is expanded. */
+function WholeMessage({ name, message }: { name: string; message: NewMessage }): ReactNode {
+  const [isOpen, setOpen] = useState(false);
+  const { body, attributes } = message;
+  return (
+    <details
+      className="more schedule__message"
+      onToggle={({ currentTarget }) => setOpen(currentTarget.open)}
+    >
+      <summary>Whole message</summary>
+      {isOpen && (
+        <>
+          <dl className="facts facts--close">
+            <AttributeFacts attributes={attributes} />
+          </dl>
+          <MessageBody
+            name={name}
+            message={{ body, bodyLength: bodyOf(body).bytes.length, isLost: false }}
+          />
+        </>
+      )}
+    </details>
   );
 }
 
