@@ -1,4 +1,5 @@
 /** The console's router: maps pages to URL paths below /console and back. */
+import { rememberScroll, restoreScroll } from "./scroll-restoration.ts";
 import { createStore } from "./store.ts";
 
 /** The tabs of the queue page. "now" is the statistics tab. */
@@ -111,12 +112,16 @@ function browserPath(): string {
 /** The path and the query string to which the browser last navigated. */
 export const currentPath = createStore(globalThis.location === undefined ? ROOT : browserPath());
 
-globalThis.window?.addEventListener("popstate", () => currentPath.set(browserPath()));
+globalThis.window?.addEventListener("popstate", (event) => {
+  currentPath.set(browserPath());
+  restoreScroll(event);
+});
 
 /** Navigates to a route without a page load. */
 export function goTo(route: Route): void {
   const address = pathOf(route);
   if (address === currentPath.get()) return;
+  rememberScroll();
   history.pushState(null, "", address);
   currentPath.set(browserPath());
   scrollTo(0, 0);

@@ -40,10 +40,13 @@ interface StatsPanelProps {
   readonly stats: QueueStats | undefined;
   /** Shown first when the panel covers all queues. */
   readonly queueCount?: number | undefined;
+  /** When the queue was created. Its charts begin no earlier. */
+  readonly createdAtMs?: bigint;
 }
 
 /** Shows the current statistics, and charts of their samples. */
-export function StatsPanel({ label, queue, stats, queueCount }: StatsPanelProps): ReactNode {
+export function StatsPanel(props: StatsPanelProps): ReactNode {
+  const { label, queue, stats, queueCount, createdAtMs = 0n } = props;
   const deadLettersOf = useOwnDeadLetters(stats === undefined ? [] : [stats]);
   const oldest =
     stats === undefined || stats.oldestMs === 0n ? "none" : duration(Number(stats.oldestMs));
@@ -87,15 +90,21 @@ export function StatsPanel({ label, queue, stats, queueCount }: StatsPanelProps)
           </Stat>
         )}
       </dl>
-      <Charts queue={queue} />
+      <Charts queue={queue} sinceMs={createdAtMs} />
     </section>
   );
 }
 
 /** Charts all samples, and offers the shorter spans once the samples exceed them. */
-function Charts({ queue }: { readonly queue: string }): ReactNode {
+function Charts({
+  queue,
+  sinceMs,
+}: {
+  readonly queue: string;
+  readonly sinceMs: bigint;
+}): ReactNode {
   const [chosen, setChosen] = useState(ALL_SAMPLES);
-  const samples = useSamples(queue);
+  const samples = useSamples(queue, sinceMs);
   const endMs = samples.at(-1)?.atMs ?? 0;
   const sampledMs = endMs - (samples[0]?.atMs ?? endMs);
   const spans = SPANS.filter(({ ms }) => ms < sampledMs);

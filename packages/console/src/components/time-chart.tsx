@@ -192,7 +192,7 @@ const SPAN_MIN = 30;
 function spanOf(times: ArrayLike<number>): [number, number] {
   const last = times[times.length - 1] ?? Date.now() / 1_000;
   const first = times[0] ?? last;
-  return [Math.min(first, last - SPAN_MIN), last];
+  return [first, Math.max(last, first + SPAN_MIN)];
 }
 
 const CLOCK = new Intl.DateTimeFormat("en-GB", { timeStyle: "medium" });

@@ -44,7 +44,7 @@ test("an invalid or rejected message returns the reason", async () => {
     error: "The body must not be empty.",
   });
   expect(await submit(createSender("orders"), { body: "one", delay: "soon" })).toEqual({
-    error: "Delay must be a number, such as 0.",
+    error: "Delay must be a number, such as 30.",
   });
   respondWith({
     results: [{ error: { code: "INVALID_MESSAGE", message: "the group is missing" } }],

@@ -1,7 +1,7 @@
 /** Sends the message of the send form, and deduplicates repeated submissions. */
-import { isFifoQueueName, toDelayFields } from "@kqueuey/contract";
+import { isFifoQueueName, RELAXED_LIMITS, toDelayFields } from "@kqueuey/contract";
 import { queueApi } from "../api/clients.ts";
-import { durationIn, textIn } from "../components/form.tsx";
+import { optionalDurationIn, textIn } from "../components/form.tsx";
 import { sentence } from "../text/format.ts";
 import { jobOptionsIn, type NewJobOptions } from "./job-options.tsx";
 import { attributesOf, type TextAttribute } from "./message-attributes.ts";
@@ -54,9 +54,9 @@ function messageIn(form: FormData, isFifo: boolean): NewMessage | string {
   if (typeof options === "string") return options;
   const message = { body: { case: "text", value: text }, attributes, ...options } as const;
   if (isFifo) return message;
-  const delayMs = durationIn(form, "delay");
   // Always send the delay: otherwise the queue's default would apply even if the user typed 0.
-  return delayMs >= 0
-    ? { ...message, ...toDelayFields(delayMs) }
-    : "Delay must be a number, such as 0.";
+  const delayMs =
+    optionalDurationIn(form, "delay", "Delay", RELAXED_LIMITS.messageDelayMs) ??
+    "Enter a delay, such as 0.";
+  return typeof delayMs === "string" ? delayMs : { ...message, ...toDelayFields(delayMs) };
 }

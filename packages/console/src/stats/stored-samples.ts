@@ -9,18 +9,21 @@ const RELOAD_MS = 60_000;
 
 /**
  * Returns the node's samples of a queue merged with the live ones. If the node returns none, the chart starts
- * when the page opens.
+ * when the page opens. The node reports zeros for the time before a queue existed, which `sinceMs` leaves out.
  */
-export function useSamples(queue: string): readonly Point[] {
+export function useSamples(queue: string, sinceMs: bigint): readonly Point[] {
   const load = useCallback(
     async (signal: AbortSignal) => {
       const { samples } = await inspectApi.getQueueHistory(
         { queue, omitManaged: queue === ALL_QUEUES },
         { signal },
       );
-      return storedPointsOf(samples, Date.now());
+      return storedPointsOf(
+        samples.filter(({ atMs }) => atMs >= sinceMs),
+        Date.now(),
+      );
     },
-    [queue],
+    [queue, sinceMs],
   );
   const { value: stored = [] } = usePolling(load, RELOAD_MS);
   return mergeSamples(stored, samplesOf(queue));

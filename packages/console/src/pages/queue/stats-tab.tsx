@@ -33,7 +33,12 @@ export function StatsTab({ description, stats, workers }: StatsTabProps): ReactN
   return (
     <>
       {(description.jobs?.schedules ?? 0) > 0 && <PausedSchedules queue={queue} />}
-      <StatsPanel label="Statistics" queue={queue} stats={stats[0]} />
+      <StatsPanel
+        label="Statistics"
+        queue={queue}
+        stats={stats[0]}
+        createdAtMs={description.createdAtMs}
+      />
       {mayRead && <Workers {...workers} />}
       {description.topics && <QueueTopics queue={queue} totals={description.topics} />}
       {mayRead && hasHistory && (

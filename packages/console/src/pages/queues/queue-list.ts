@@ -37,7 +37,13 @@ export function useQueueList(order: View, { first, count }: RowWindow): Live<Que
   const watch = useCallback(
     (signal: AbortSignal): AsyncIterable<ListQueueStatsResponse> => {
       // The row of a queue with `attempts` shows its dead letters.
-      const request = { ...order, omitManaged: true, offset: first, limit: count };
+      const request = {
+        ...order,
+        search: order.search.trim(),
+        omitManaged: true,
+        offset: first,
+        limit: count,
+      };
       return inspectApi.watchQueueStats(request, { signal, ...NO_TIMEOUT });
     },
     [order, first, count],

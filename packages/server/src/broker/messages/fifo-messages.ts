@@ -18,7 +18,7 @@ export function validateFifoMessages(
 ): KQueueyError | undefined {
   for (const { groupId, deduplicationId, delayMs, isKeyOptional } of messages) {
     if (groupId === undefined) {
-      return invalid("The request must contain the parameter MessageGroupId.");
+      return invalid("a message for a FIFO queue must have a group id");
     }
     if (deduplicationId === undefined && !isKeyOptional && !fifo.contentBasedDeduplication) {
       return errorWithReason("deduplication-id-required", NO_DEDUPLICATION_ID);

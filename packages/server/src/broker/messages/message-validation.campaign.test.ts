@@ -55,7 +55,7 @@ test("one invalid message rejects the whole FIFO batch", () => {
     errorFor([complete, { ...complete, delayMs: 1 }]),
   ]).toEqual([
     undefined,
-    "The request must contain the parameter MessageGroupId.",
+    "a message for a FIFO queue must have a group id",
     expect.stringMatching("MessageDeduplicationId provided explicitly"),
     undefined,
     "FIFO queues do not support per-message delays, because a delayed message would hold up its whole group: set the delay on the queue, or use a standard queue",

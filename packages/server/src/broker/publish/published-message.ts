@@ -82,7 +82,7 @@ function unsupportedOption(message: PublishedMessage, isFifo: boolean): string |
   if (isFifo && (delayMs !== undefined || hasJobOptions(message)))
     return "a message for a FIFO topic cannot have a delay, priority or time to live: use a standard topic";
   if (isFifo && message.groupId === undefined)
-    return "a message for a FIFO topic must have a group id (MessageGroupId)";
+    return "a message for a FIFO topic must have a group id";
   return delayMs === undefined
     ? undefined
     : describeOutOfRange("delay_ms", delayMs, RELAXED_LIMITS.messageDelayMs);
