@@ -11,7 +11,7 @@ export function adminReader(admin: Admin, options: CallOptions): ClusterReader {
   return {
     describeQueue: (request) => admin.exchange("describeQueue", request, options),
     listQueues: (request) => admin.exchange("listQueues", request, options),
-    listQueueFigures: (request) => admin.exchange("listQueueFigures", request, options),
+    listQueueStats: (request) => admin.exchange("listQueueStats", request, options),
     peekMessages: (request) => admin.exchange("peekMessages", request, options),
     describeTopic: (request) => admin.exchange("describeTopic", request, options),
     listSubscriptions: (request) => admin.exchange("listSubscriptions", request, options),

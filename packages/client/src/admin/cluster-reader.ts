@@ -14,7 +14,7 @@ import {
 type ReadMethod =
   | "describeQueue"
   | "listQueues"
-  | "listQueueFigures"
+  | "listQueueStats"
   | "peekMessages"
   | "describeTopic"
   | "listSubscriptions";

@@ -107,7 +107,7 @@ export async function isNamedAsDeadLetterQueue(
 ): Promise<boolean> {
   const limit = RELAXED_LIMITS.listLimit.max;
   for (let offset = 0; ; offset += limit) {
-    const { queues } = await reader.listQueueFigures({ offset, limit });
+    const { queues } = await reader.listQueueStats({ offset, limit });
     if (queues.some(({ deadLetterQueue }) => deadLetterQueue === queue)) return true;
     if (queues.length < limit) break;
   }

@@ -70,7 +70,7 @@ export async function describeRetentionChange(
   const size = sizeOf(description);
   if (size === 0) return undefined;
   const stats = await reader
-    .listQueueFigures({ queues: [queue] })
+    .listQueueStats({ queues: [queue] })
     .catch(ignoring(reader, "ACCESS_DENIED", "UNAVAILABLE"));
   const oldestMs = stats?.queues[0] && Number(stats.queues[0].oldestMs);
   // The age of the oldest message leaves out delayed messages.

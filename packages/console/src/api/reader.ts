@@ -10,7 +10,7 @@ export function readerOf(signal?: AbortSignal): ClusterReader {
   return {
     describeQueue: (request) => queueApi.describeQueue(request, options),
     listQueues: (request) => queueApi.listQueues(request, options),
-    listQueueFigures: (request) => inspectApi.listQueueStats(request, options),
+    listQueueStats: (request) => inspectApi.listQueueStats(request, options),
     peekMessages: (request) => inspectApi.peekMessages(request, options),
     describeTopic: (request) => topicApi.describeTopic(request, options),
     listSubscriptions: (request) => topicApi.listSubscriptions(request, options),
