@@ -11,9 +11,11 @@ import {
   NO_REQUEST_ID,
   queueId,
   readExcerpt,
+  sequence,
   withoutWorker,
   workerOfReceive,
 } from "../src/index.ts";
+import type { TestLease } from "./commands.ts";
 import {
   checkpoint,
   type Driver,
@@ -23,12 +25,16 @@ import {
   resumed,
   type UnitStore,
 } from "./driver.ts";
-import { JobDriver } from "./job-driver.ts";
+import { encodeJobCommand, JobDriver } from "./job-driver.ts";
 
 const WORKER = { text: "mailer", isName: true };
 
 class Level6Driver extends JobDriver {
   protected static override readonly level: number = 6;
+}
+
+class Level9Driver extends JobDriver {
+  protected static override readonly level: number = 9;
 }
 
 function start(queues = 1, Machine = JobDriver): JobDriver {
@@ -185,6 +191,91 @@ test("the worker of a running message survives a checkpoint", () => {
     driver.timeMs + 40,
   );
   expect(read(driver).records).toMatchObject([{ worker: "" }, { worker: "mailer", runMs: 40 }]);
+});
+
+/** Leases the only message to `WORKER` with the given fencing token, and lets it run for 40 ms. */
+function runOnWorker(driver: JobDriver, token: number): TestLease {
+  driver.apply(entryOf(receive({ worker: WORKER }), driver.timeMs));
+  driver.advance(40);
+  return [1, token];
+}
+
+function cancel(driver: Driver): void {
+  const change = { action: "cancel", message: sequence(1), includesRunning: true } as const;
+  driver.apply(
+    entryOf(encodeJobCommand({ op: "changeMessage", queue: 1, ...change }), driver.timeMs),
+  );
+}
+
+test("the runs of a postponed and interrupted message are recorded, also after a restart", () => {
+  const original = start();
+  original.send({});
+  for (const [at, how] of [
+    { isPostponed: true },
+    { isInterrupted: true },
+    { isPostponed: true },
+  ].entries())
+    original.job({ op: "releaseJobs", queue: 1, lease: runOnWorker(original, at + 1), ...how });
+  for (const driver of [original, resumed(original)]) {
+    driver.run([], driver.timeMs + 500);
+    cancel(driver);
+    expect(read(resumed(driver)).records).toMatchObject([
+      { receiveCount: 0, postponements: 2, interruptions: 1, runMs: 40, worker: "mailer" },
+    ]);
+    expect(driver.machine.stateHash()).toBe(original.machine.stateHash());
+  }
+});
+
+test.for([{ isPostponed: true }, { isInterrupted: true }, { failure: "aborted" }])(
+  "a cancelled message that is released with %j keeps the attempt in its record",
+  (how) => {
+    const driver = start();
+    driver.send({});
+    const lease = runOnWorker(driver, 1);
+    cancel(driver);
+    driver.job({ op: "releaseJobs", queue: 1, lease, ...how });
+    expect(read(driver).records).toMatchObject([
+      { outcome: "cancelled", wasRunning: true, receiveCount: 1, runMs: 40, worker: "mailer" },
+    ]);
+  },
+);
+
+test("a cancelled message that its worker returns unprocessed has no run in its record", () => {
+  const driver = start();
+  driver.send({});
+  const lease = runOnWorker(driver, 1);
+  cancel(driver);
+  driver.run([{ op: "undelivered", queue: 1, leases: [lease] }]);
+  const [record] = read(driver).records;
+  expect(record).toMatchObject({ receiveCount: 0, runMs: undefined, worker: "" });
+  expect(record?.wasRunning).toBeUndefined();
+});
+
+test("a replacement does not inherit the run of a postponed message", () => {
+  const driver = start();
+  driver.send({ slot: "a" });
+  driver.job({ op: "releaseJobs", queue: 1, lease: runOnWorker(driver, 1), isPostponed: true });
+  driver.send({ slot: "a" });
+  driver.send({ slot: "a" });
+  const runs = read(driver).records.map(({ worker, postponements }) => [worker, postponements]);
+  expect(runs).toEqual([
+    ["", undefined],
+    ["mailer", 1],
+  ]);
+});
+
+test("at level 9, a history records neither postponed runs nor the workers of failed attempts", () => {
+  const driver = start(1, Level9Driver);
+  driver.send({});
+  driver.job({ op: "releaseJobs", queue: 1, lease: runOnWorker(driver, 1), failure: "broken" });
+  driver.job({ op: "releaseJobs", queue: 1, lease: runOnWorker(driver, 2), isPostponed: true });
+  cancel(driver);
+  const [record] = read(driver).records;
+  expect(record).toMatchObject({ receiveCount: 1, runMs: undefined, worker: "" });
+  expect(record?.postponements).toBeUndefined();
+  const times = new Set(record?.job?.attempts.map(({ failedAtMs }) => failedAtMs));
+  expect(times.size).toBe(1);
+  expect(driver.machine.history.failuresAt(queueId(1), times, driver.machine.now)).toEqual([]);
 });
 
 test("removing the worker from a receive leaves its other fields intact", () => {

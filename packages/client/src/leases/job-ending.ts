@@ -39,6 +39,8 @@ export interface JobFacts {
 /** The actions that return a job that has not failed by itself. */
 export type Release =
   | "releaseUncounted"
+  /** The cluster removes the job, and its history counts the attempt during which it was cancelled. */
+  | "releaseCancelled"
   /** The job uses no attempt, unless it has been interrupted too often. */
   | "releaseInterrupted"
   /** The job uses an attempt, and the cluster counts a crash. */
@@ -71,6 +73,7 @@ export function actionFor(end: HandlerEnd, job: JobFacts, shutdown: WorkerShutdo
     case "postponed":
       return abortCause === "lostLease" ? "releaseLapsed" : "retry";
     case "undecided":
+      if (abortCause === "cancellation") return "releaseCancelled";
       return abortCause === "stop" ? interruptionOf(shutdown) : "releaseUncounted";
   }
 }
@@ -97,6 +100,7 @@ export function isRelease(action: JobAction): action is Release {
 export function requestFor(release: Release, message: Leased): LeaseEnding {
   const { receipt, batch, grant } = message;
   if (release === "releaseUncounted") return { action: "releaseUnprocessed", receipt, ms: 0 };
+  if (release === "releaseCancelled") return { action: "release", receipt, ms: 0 };
   const ms = defaultRetryDelay(message);
   const usesRetryPolicy = batch?.policy.usesRetryPolicy;
   const retry = { action: "release", receipt, ms, usesRetryPolicy } as const;
@@ -118,7 +122,6 @@ function actionAfter(cause: AbortCause, shutdown: WorkerShutdown): JobAction {
     case "timeout":
       return "retry";
     case "cancellation":
-      // The cluster removes a cancelled job when its lease ends.
-      return "releaseUncounted";
+      return "releaseCancelled";
   }
 }

@@ -93,6 +93,8 @@ export interface JobHolder {
   readonly worker: string | undefined;
   readonly runningMs: number;
   readonly isWaiting: boolean;
+  /** Set if the job has been cancelled or purged, and will be removed when its lease ends. */
+  readonly isCancelled?: true;
 }
 
 /** A message whose workers are sought. */

@@ -193,10 +193,9 @@ export class WorkQueries {
       grants.forEachLease(({ firstToken }, at, isWaiting) => {
         if (isWaiting && tokens.has(firstToken + at)) waiting.add(firstToken + at);
       }, processes);
-    return messages.map(({ messageId, sequence, failedAtMs }) => {
-      const failedOn = failedAtMs.map((atMs) =>
-        this.#roster.workerOfAttempt(queue, messageId, atMs),
-      );
+    const workers = this.#roster.workersOfAttempts(queue, messages);
+    return messages.map(({ messageId, sequence }, at) => {
+      const failedOn = workers[at] ?? [];
       const lease = leases.of(queue, sequence);
       // The message may be in another partition, which has the same sequence numbers.
       if (lease === undefined || leases.messageId(queue, sequence) !== messageId)
@@ -209,8 +208,9 @@ export class WorkQueries {
       const startMs =
         grant && !isWaiting ? startOf(grant, lease.token - grant.firstToken) : lease.grantedAtMs;
       const worker = grant?.worker?.name ?? (lease.worker || undefined);
+      const runningMs = ageOf(startMs, this.#deps.clusterNow());
       return {
-        heldBy: { worker, isWaiting, runningMs: ageOf(startMs, this.#deps.clusterNow()) },
+        heldBy: { worker, isWaiting, runningMs, ...(lease.isCancelled && { isCancelled: true }) },
         failedOn,
       };
     });

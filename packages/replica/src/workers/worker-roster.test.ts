@@ -113,7 +113,8 @@ test("failed attempts, hosts and crashes are bounded, and old hosts and crashes 
     if (at <= CRASHES_MAX) roster.onAbandoned(QUEUE, 1, false);
   }
   const id = log.machine.leases.messageId(QUEUE, 1);
-  expect([0, ATTEMPTS_MAX].map((at) => roster.workerOfAttempt(QUEUE, id, at))).toEqual(["", "ada"]);
+  const sought = { messageId: id, sequence: 0, failedAtMs: [0, ATTEMPTS_MAX] };
+  expect(roster.workersOfAttempts(QUEUE, [sought])).toEqual([["", "ada"]]);
   const sizes = () => [roster.recordsOf(QUEUE).hosts.size, roster.crashesOf(QUEUE).length];
   expect(sizes()).toEqual([HOSTS_MAX, CRASHES_MAX]);
   clock.aheadMs = 600_000;

@@ -12,7 +12,7 @@ import type {
   QueueMachine,
 } from "@kqueuey/queue";
 import type { RenewedLease, WorkerName } from "../api/engine-request.ts";
-import { RUN_TIME_BOUNDS_MS } from "../api/worker-activity.ts";
+import { RUN_TIME_BOUNDS_MS, type SoughtMessage } from "../api/worker-activity.ts";
 import { GrantTable, startOf } from "./grant-table.ts";
 import { ageOf, OutcomeTally, RECENT_PERIOD_MS } from "./outcome-tally.ts";
 import { type Worker, WorkerEstimates, type WorkerProcess } from "./worker-estimates.ts";
@@ -28,7 +28,7 @@ const UPTIME_MS_MAX = 2 ** 46;
 
 /** The collaborators of {@link WorkerRoster}. */
 export interface WorkerRosterDeps {
-  machine(): Pick<QueueMachine, "leases" | "isLeased" | "now">;
+  machine(): Pick<QueueMachine, "leases" | "history" | "isLeased" | "now">;
   clusterNow(): number;
 }
 
@@ -187,10 +187,31 @@ export class WorkerRoster implements LeaseObserver {
     if (this.#crashes.push(crash) > CRASHES_MAX) this.#crashes.shift();
   }
 
-  /** Returns the worker of a failed attempt, or "" if it is unknown. */
-  workerOfAttempt(queue: QueueId, messageId: string, failedAtMs: number): string {
-    const key = attemptKey(queue, messageId, failedAtMs);
-    return this.#attempts.get(key) ?? this.#olderAttempts.get(key) ?? "";
+  /**
+   * Returns the workers of the failed attempts of each message, or "" for an unknown one. The queue's history has the
+   * workers that this leader has not seen or has forgotten.
+   */
+  workersOfAttempts(queue: QueueId, messages: readonly SoughtMessage[]): string[][] {
+    const observed = (key: string): string | undefined =>
+      this.#attempts.get(key) ?? this.#olderAttempts.get(key);
+    const unknownTimes = messages.flatMap(({ messageId, failedAtMs }) =>
+      failedAtMs.filter((atMs) => observed(attemptKey(queue, messageId, atMs)) === undefined),
+    );
+    const failures = this.#deps
+      .machine()
+      .history.failuresAt(queue, new Set(unknownTimes), this.#deps.clusterNow());
+    const recorded = new Map(
+      failures.map(({ messageId, failedAtMs, worker }) => [
+        attemptKey(queue, messageId, failedAtMs),
+        worker,
+      ]),
+    );
+    return messages.map(({ messageId, failedAtMs }) =>
+      failedAtMs.map((atMs) => {
+        const key = attemptKey(queue, messageId, atMs);
+        return observed(key) ?? recorded.get(key) ?? "";
+      }),
+    );
   }
 
   /** Returns the recent crashes of a queue's workers. */

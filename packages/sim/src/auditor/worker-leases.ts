@@ -28,6 +28,14 @@ export function tryInterrupt(message: Message): boolean {
   return message.interruptions <= INTERRUPTIONS_MAX;
 }
 
+/** Takes back the latest grant. If a history records its run, a cancelled message keeps the attempt. */
+export function uncountGrant(message: Message, isRecorded: boolean): void {
+  if (isRecorded && message.job?.endsAs) return;
+  if (isRecorded) message.uncountedToken = message.token;
+  message.count -= 1;
+  message.token = 0;
+}
+
 /** Records the end of a counted attempt. */
 export function endAttempt(message: Message, isCrash: boolean): void {
   const { grant } = message;

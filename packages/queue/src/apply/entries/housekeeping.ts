@@ -26,7 +26,7 @@ import { expireDeduplications } from "../dedup/fifo-deduplication.ts";
 import { expireHistories } from "../history/recording.ts";
 import { extendByGrace } from "../leases/lease-grace.ts";
 import { LEASE_EXPIRED, retryExpiredLease } from "../leases/retry.ts";
-import { undoLease } from "../leases/settle.ts";
+import { interruptLease, undoLease } from "../leases/settle.ts";
 import {
   isStopping,
   isUnclaimed,
@@ -83,12 +83,14 @@ function expireDeadline(core: Core, page: QueuePage, position: number): void {
   core.chain.number(page.queue.id);
   core.chain.number(page.firstSequence + position);
   if (wasLeased && extendByGrace(core, page, position)) return;
-  if (
-    isUnclaimed(page, position) ||
-    (isStopping(page, position) && tryCountInterruption(core, page, position))
-  ) {
+  if (isUnclaimed(page, position)) {
     core.chain.mix(STEP.settle);
     undoLease(core, page, position);
+    return;
+  }
+  if (isStopping(page, position) && tryCountInterruption(core, page, position)) {
+    core.chain.mix(STEP.settle);
+    interruptLease(core, page, position);
     return;
   }
   detach(core, page, position);

@@ -5,12 +5,15 @@ import { countExcerpts } from "../../format/history/history-commands.ts";
 import {
   FINISH_OUTCOMES,
   type FinishOutcome,
+  HAS_UNCOUNTED_RUNS,
   POSITIONS_PER_MS,
+  WAS_RUNNING,
 } from "../../format/history/history-record.ts";
 import type { Job } from "../../format/messages/job-record.ts";
 import { PRIORITIES } from "../../format/messages/message-options.ts";
 import type { Core } from "../../state/core.ts";
 import { MessageHistory } from "../../state/history/message-history.ts";
+import { INTERRUPTIONS_MASK, interruptionsOf } from "../../state/pages/interruptions.ts";
 import { envelopeOriginOf } from "../../state/pages/notifications.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
 import { receiversOf } from "../../state/pages/page-receivers.ts";
@@ -54,6 +57,20 @@ export function recordReceiver(
   });
 }
 
+/** Remembers the end of a run that uses no attempt, if its worker is known. The page must have been touched. */
+export function recordUncountedRun(core: Core, page: QueuePage, position: number): void {
+  const receiver = page.receivers?.[page.row(position)];
+  if (receiver === undefined || !core.rules.recordsEveryRun) return;
+  const endedAtMs = Math.max(core.wall, receiver.wallMs);
+  receiversOf(page)[page.row(position)] = { endedAtMs, ...receiver };
+}
+
+/** Forgets the run of a message whose position is being taken by another. */
+export function forgetUncountedRun(page: QueuePage, position: number): void {
+  if (page.receivers?.[page.row(position)]?.endedAtMs !== undefined)
+    page.receivers[page.row(position)] = undefined;
+}
+
 /**
  * Records a message that is about to leave its queue, if the queue keeps history. Its position must still be intact.
  */
@@ -72,17 +89,20 @@ export function recordFinished(
   history.lastPosition = Math.max(history.lastPosition + 1, byClock);
   const writer = chunk.records;
   const start = beginItem(writer, core, page, position);
-  // A lease that was undone has no token, and its worker never ran the message.
-  const hasAttempt =
-    outcome !== "moved" && page.receivesHere(position) > 0 && page.token(position) > 0;
+  const receiver = page.receivers?.[page.row(position)];
+  const hasAttempt = page.receivesHere(position) > 0 && page.token(position) > 0;
+  // A lease that was undone has neither a token nor an end, and its worker never ran the message.
+  const hasRun = outcome !== "moved" && (hasAttempt || receiver?.endedAtMs !== undefined);
   writer.u53(history.lastPosition);
   writer.varint(page.originQueue(position) === 0 ? 0 : page.firstSequence + position);
-  writer.u8(FINISH_OUTCOMES.indexOf(outcome));
+  const wasRunning = hasAttempt && cutsAttemptShort(core, page, position, outcome);
+  const code = FINISH_OUTCOMES.indexOf(outcome);
+  if (core.rules.recordsEveryRun)
+    writeEnding(writer, page, position, wasRunning ? code + WAS_RUNNING : code);
+  else writer.u8(code);
   writer.u48(page.receiveCount(position) > 0 ? page.firstReceived(position) : 0);
-  writer.varint(hasAttempt ? (runMsOf(core, page, position, outcome) ?? -1) + 1 : 0);
-  writer.varint(
-    chunk.indexOf(hasAttempt ? (page.receivers?.[page.row(position)]?.worker ?? "") : ""),
-  );
+  writer.varint(hasRun ? (runMsOf(core, page, position, outcome) ?? -1) + 1 : 0);
+  writer.varint(chunk.indexOf(hasRun ? (receiver?.worker ?? "") : ""));
   writer.text(page.failure(position));
   writeJob(writer, page.job(position));
   const envelope = envelopeOriginOf(page, position);
@@ -102,12 +122,22 @@ export function recordFinished(
 
 /** Stores the stack trace of a message's current attempt, if the queue keeps history. */
 export function recordTrace(core: Core, page: QueuePage, position: number, stack: string): void {
+  writeTrace(core, page, position, [stack]);
+}
+
+/** Stores the worker of an attempt that has just failed, if the queue keeps history. */
+export function recordFailedWorker(core: Core, page: QueuePage, position: number): void {
+  const worker = page.receivers?.[page.row(position)]?.worker ?? "";
+  if (worker !== "" && core.rules.recordsEveryRun) writeTrace(core, page, position, ["", worker]);
+}
+
+function writeTrace(core: Core, page: QueuePage, position: number, texts: readonly string[]): void {
   const { history } = page.queue;
   if (history === undefined) return;
   const chunk = history.openChunk();
   const writer = chunk.traces;
   const start = beginItem(writer, core, page, position);
-  writer.varint(chunk.indexOf(stack));
+  for (const text of texts) writer.varint(chunk.indexOf(text));
   writer.setU16(start, writer.length - start - 2);
   history.charge(chunk);
   enforceLimits(core, page.queue);
@@ -159,21 +189,52 @@ function beginItem(writer: ByteWriter, core: Core, page: QueuePage, position: nu
   return start;
 }
 
-/** Returns the duration of the last attempt, if its start and its end are known. */
+/** Whether a cancellation or the retention period has ended the message while its attempt was in progress. */
+function cutsAttemptShort(
+  core: Core,
+  page: QueuePage,
+  position: number,
+  outcome: FinishOutcome,
+): boolean {
+  if (outcome === "cancelled") return page.job(position)?.endsAs === "cancelled";
+  if (outcome !== "expired" || page.state(position) !== STATE.leased) return false;
+  // A time to live takes effect only after the attempt has ended.
+  const expiresAt = page.job(position)?.expiresAt ?? 0;
+  return expiresAt === 0 || expiresAt > core.now;
+}
+
+/** Appends the byte of the outcome, and the numbers of the runs that used no attempt if there were any. */
+function writeEnding(writer: ByteWriter, page: QueuePage, position: number, code: number): void {
+  const postponements = page.postponements(position);
+  const interruptions = interruptionsOf(page, position) & INTERRUPTIONS_MASK;
+  if (postponements + interruptions === 0) {
+    writer.u8(code);
+    return;
+  }
+  writer.u8(code + HAS_UNCOUNTED_RUNS);
+  writer.u8(postponements);
+  writer.u8(interruptions);
+}
+
+/** Returns the duration of the last run, if its start and its end are known. */
 function runMsOf(
   core: Core,
   page: QueuePage,
   position: number,
   outcome: FinishOutcome,
 ): number | undefined {
+  const receiver = page.receivers?.[page.row(position)];
+  if (receiver?.endedAtMs !== undefined) return receiver.endedAtMs - receiver.wallMs;
   if (page.state(position) === STATE.leased) {
     const deadline = page.visibleAt(position);
     const endedAt = outcome === "done" ? core.now : Math.min(core.now, deadline);
     return Math.max(0, endedAt - (deadline - page.leaseMs(position)));
   }
-  const startedMs = page.receivers?.[page.row(position)]?.wallMs;
+  const startedMs = receiver?.wallMs;
   const failedMs = page.job(position)?.attempts.at(-1)?.failedAtMs ?? -1;
-  const endedMs = outcome === "done" ? core.wall : failedMs;
+  // A FIFO message has no state once it is detached, even if its cancelled lease is ending now.
+  const isCancelledNow = core.rules.recordsEveryRun && page.job(position)?.endsAs !== undefined;
+  const endedMs = outcome === "done" || isCancelledNow ? core.wall : failedMs;
   return startedMs === undefined || endedMs < startedMs ? undefined : endedMs - startedMs;
 }
 

@@ -32,9 +32,9 @@ import {
   checkLease,
   completeSettle,
   hasLeaseEnded,
+  interruptLease,
   settle,
-  uncountReceive,
-  undoLease,
+  uncountRun,
 } from "./settle.ts";
 import {
   claimLease,
@@ -127,7 +127,7 @@ function release(core: Core, queue: QueueState, lease: JobRelease): number {
   core.touch(page);
   if (lease.isPostponed === true) return postpone(core, found, lease);
   if (lease.isInterrupted === true && tryCountInterruption(core, page, position))
-    return undoLease(core, page, position);
+    return interruptLease(core, page, position);
   const isCrash = lease.isFlagged === true || lease.isInterrupted === true;
   recordAttemptEnd(core, page, position, isCrash && ms !== DEAD_LETTER_NOW);
   storeFailure(core, page, position, failure);
@@ -153,7 +153,7 @@ function postpone(core: Core, message: Located, { ms, holdGroupMs, batchCap }: J
   raiseLevelFor(core, "canPostpone");
   holdGroupOf(core, message, holdGroupMs);
   detach(core, page, position);
-  uncountReceive(page, position);
+  uncountRun(core, page, position);
   restartRetention(core, message, core.now + ms);
   if (batchCap !== undefined) storeBatchCap(core, message, batchCap);
   else if (core.rules.countsPostponements) countPostponement(message);

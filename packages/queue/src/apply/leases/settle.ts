@@ -26,7 +26,7 @@ import {
   moveToDeadLetterQueue,
   requeue,
 } from "../dead-letters/dead-letter.ts";
-import { recordFinished } from "../history/recording.ts";
+import { recordFinished, recordUncountedRun } from "../history/recording.ts";
 import { storeFailure } from "../limits/memory-cap.ts";
 import { dropIfCancelled } from "../messages/cancelled-lease.ts";
 import { isAcknowledged, isCancelled, recordFailedAttempt } from "../messages/job-index.ts";
@@ -254,8 +254,26 @@ export function undoLease(core: Core, page: QueuePage, position: number): number
   return SETTLED.ok;
 }
 
+/** Ends a lease whose run a shutdown has interrupted, without using an attempt. The page must have been touched. */
+export function interruptLease(core: Core, page: QueuePage, position: number): number {
+  detach(core, page, position);
+  uncountRun(core, page, position);
+  requeue(core, page, position);
+  return SETTLED.ok;
+}
+
+/**
+ * Gives back the attempt of a detached message that has been postponed or interrupted. A cancelled message is about to
+ * be removed and needs no further attempt, so its history record counts the one during which it was cancelled.
+ */
+export function uncountRun(core: Core, page: QueuePage, position: number): void {
+  if (core.rules.recordsEveryRun && isCancelled(page, position)) return;
+  recordUncountedRun(core, page, position);
+  uncountReceive(page, position);
+}
+
 /** Takes the last delivery out of the receive count of a detached or delayed message, and invalidates its token. */
-export function uncountReceive(page: QueuePage, position: number): void {
+function uncountReceive(page: QueuePage, position: number): void {
   const count = page.receiveCount(position) - 1;
   assert(count >= 0, "a leased message must have a receive count of at least 1");
   const firstReceived = count === 0 ? 0 : page.firstReceived(position);

@@ -12,6 +12,7 @@ import { jobsOf, type QueuePage, type QueueState } from "../../state/queue.ts";
 import type { QueueJobs } from "../../state/queue-jobs.ts";
 import { successorOf } from "../../state/slots/slot-order.ts";
 import { ShardedMap } from "../../state/units/sharded-map.ts";
+import { recordFailedWorker } from "../history/recording.ts";
 import { dropsDetail } from "../limits/memory-cap.ts";
 import { firstSequenceOf, supersedeSlotResult } from "../results/results.ts";
 
@@ -121,6 +122,7 @@ export function recordFailedAttempt(
   const text = last?.failure === failure ? last.failure : failure;
   const attempt = { number: page.receiveCount(position), failedAtMs: core.wall, failure: text };
   page.setJob(position, { ...job, attempts: job.attempts.slice(1 - ATTEMPTS_MAX).concat(attempt) });
+  recordFailedWorker(core, page, position);
 }
 
 /** Empties the indexes of a queue whose messages are all being removed. Results, buckets and schedules stay. */

@@ -23,6 +23,7 @@ import type { QueueState } from "../../state/queue.ts";
 import { isSuccessor } from "../../state/slots/slot-order.ts";
 import { countEvent } from "../../state/statistics/job-events.ts";
 import { lookUpDuplicate, recordDeduplication, recordedId } from "../dedup/fifo-deduplication.ts";
+import { forgetUncountedRun } from "../history/recording.ts";
 import { attachJob, hasExpired, startTimeToLive } from "../messages/job-index.ts";
 import { restartRetention } from "../messages/retention.ts";
 import { findOccupant, isOvertaken } from "../messages/slot-precedence.ts";
@@ -225,6 +226,7 @@ function replaceInPlace(core: Core, waiting: Located, message: NewMessage, job: 
   core.addedBodies.add(core.appliedIndex, 1);
   page.replaceBody(position, core.appliedIndex, message.offset, sizeClassOf(message.length));
   setInterruptions(page, position, 0);
+  forgetUncountedRun(page, position);
   if (!sharesId) {
     const { origin = { queue: page.queue.id, sequence } } = message;
     const enqueuedSecond = Math.floor(core.now / 1_000);

@@ -4,8 +4,9 @@
  *
  *     both    u16 length of the rest · u48 origin queue · u48 origin sequence · u48 cluster time · u48 wall-clock time
  *             varint receive count
- *     trace   varint stack trace
- *     record  u53 position · varint sequence, or 0 if it is the origin sequence · u8 outcome · u48 first receive
+ *     trace   varint stack trace · [varint worker]
+ *     record  u53 position · varint sequence, or 0 if it is the origin sequence · u8 outcome and flags
+ *             [u8 postponements · u8 interruptions] · u48 first receive
  *             varint run time + 1, or 0 · varint worker · text failure reason · optional job record
  *             for a copy with an envelope: u48 subscription · u48 sequence of the publish
  */
@@ -22,6 +23,11 @@ export const FINISH_OUTCOMES = ["done", "dead", "cancelled", "expired", "moved"]
 /** One of `FINISH_OUTCOMES`. */
 export type FinishOutcome = (typeof FINISH_OUTCOMES)[number];
 
+/** Added to the outcome if the message ended while it was in flight, from feature level 10. */
+export const WAS_RUNNING = 64;
+/** Added to the outcome if the numbers of postponements and interruptions follow it, from feature level 10. */
+export const HAS_UNCOUNTED_RUNS = 128;
+
 /** The position of a record is at least its wall-clock time multiplied by this number. */
 export const POSITIONS_PER_MS = 1_024;
 
@@ -35,9 +41,11 @@ export interface HistoryItem {
   readonly receiveCount: number;
 }
 
-/** The stack trace of one attempt. */
+/** The stack trace of one attempt or, from feature level 10, the worker of a failed attempt. */
 export interface HistoryTrace extends HistoryItem {
   readonly stack: string;
+  /** If it is set, the item was written when the attempt failed, and `stack` is empty. */
+  readonly worker?: string;
 }
 
 /** What a history keeps of a job record. */
@@ -55,6 +63,13 @@ export interface HistoryRecord extends HistoryItem {
   readonly position: number;
   readonly sequence: number;
   readonly outcome: FinishOutcome;
+  /** Set if the message has been moved since it was sent, or has taken the position of another. */
+  readonly hasMoved?: true;
+  /** Set if the message was cancelled, or reached the end of its retention period, during an attempt. */
+  readonly wasRunning?: true;
+  /** The runs in this queue that used no attempt. Both are absent if there were none. */
+  readonly postponements?: number;
+  readonly interruptions?: number;
   readonly firstReceivedMs: number;
   readonly runMs: number | undefined;
   readonly worker: string;
@@ -88,7 +103,8 @@ export function scanItems(
 /** Decodes a trace. In both decoders, invalid fields fail the reader. */
 export function readTrace(reader: ByteReader, texts: readonly string[]): HistoryTrace {
   const item = readItem(reader);
-  return { stack: readText(reader, texts), ...item };
+  const trace = { stack: readText(reader, texts), ...item };
+  return reader.remaining === 0 ? trace : { worker: readText(reader, texts), ...trace };
 }
 
 /** Decodes a record. */
@@ -115,16 +131,35 @@ function readEnvelope(reader: ByteReader, item: HistoryItem): EnvelopeOrigin | u
 
 function readFields(reader: ByteReader, texts: readonly string[]): HistoryRecord {
   const item = readItem(reader);
+  const [position, sequence] = [reader.u53(), reader.varint()];
+  const ending = readEnding(reader);
   return {
-    position: reader.u53(),
-    sequence: reader.varint() || item.originSequence,
-    outcome: decodeChoice(reader, FINISH_OUTCOMES),
+    position,
+    sequence: sequence || item.originSequence,
     firstReceivedMs: reader.u48(),
     runMs: readRunMs(reader),
     worker: readText(reader, texts),
     failure: reader.text(),
     job: decodeFlag(reader) ? readJob(reader) : undefined,
     ...item,
+    ...ending,
+    ...(sequence > 0 && { hasMoved: true }),
+  };
+}
+
+function readEnding(
+  reader: ByteReader,
+): Pick<HistoryRecord, "outcome" | "wasRunning" | "postponements" | "interruptions"> {
+  const byte = reader.u8();
+  const outcome = FINISH_OUTCOMES[byte & ~(WAS_RUNNING | HAS_UNCOUNTED_RUNS)];
+  if (outcome === undefined) reader.fail();
+  return {
+    outcome: outcome ?? "done",
+    ...((byte & WAS_RUNNING) !== 0 && { wasRunning: true }),
+    ...((byte & HAS_UNCOUNTED_RUNS) !== 0 && {
+      postponements: reader.u8(),
+      interruptions: reader.u8(),
+    }),
   };
 }
 

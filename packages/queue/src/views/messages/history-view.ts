@@ -13,6 +13,7 @@ import {
   scanItems,
 } from "../../format/history/history-record.ts";
 import type { QueueId } from "../../format/ids.ts";
+import { messageId } from "../../format/messages/message-id.ts";
 import { sizeOfClass } from "../../format/messages/size-class.ts";
 import type { Core } from "../../state/core.ts";
 import type { HistoryChunk } from "../../state/history/history-chunk.ts";
@@ -66,6 +67,13 @@ export interface FollowedPage<Body = Uint8Array> extends FinishedPage<Body> {
    * never exceeds the position of the last record that was written.
    */
   readonly resumesAfter: number;
+}
+
+/** A failed attempt whose worker the history has recorded. */
+export interface RecordedFailure {
+  readonly messageId: string;
+  readonly failedAtMs: number;
+  readonly worker: string;
 }
 
 type StoredPage = FinishedPage<Uint8Array | PendingBodies>;
@@ -124,6 +132,35 @@ export class HistoryView {
     const page = readRecords(history, query, from, byId ?? (() => true));
     const traced = byId ?? filterByFailures(page.records);
     return { traces: traced ? readTraces(history, from, traced) : [], ...page, ...coverage };
+  }
+
+  /** Returns the attempts that failed at the given wall-clock times. It reads only the chunks of those times. */
+  failuresAt(
+    queueId: QueueId,
+    timesMs: ReadonlySet<number>,
+    now: number,
+  ): readonly RecordedFailure[] {
+    const { secret, queues } = this.#core;
+    const history = queues.get(queueId)?.history;
+    if (history === undefined || secret === undefined) return [];
+    const from = history.visibleFrom(now);
+    const times = [...timesMs];
+    const failures: RecordedFailure[] = [];
+    for (const [index, { traces, texts, lastWallMs }] of history.chunks.entries()) {
+      const firstWallMs = history.chunks[index - 1]?.lastWallMs ?? 0;
+      if (!times.some((each) => firstWallMs <= each && each <= lastWallMs)) continue;
+      const visit = (item: ByteReader): void => {
+        const { worker, wallMs, at, originQueue, originSequence } = readTrace(item, texts);
+        if (worker === undefined || at < from || !timesMs.has(wallMs)) return;
+        failures.push({
+          messageId: messageId(secret, originQueue, originSequence),
+          failedAtMs: wallMs,
+          worker,
+        });
+      };
+      scanItems(traces.view(), () => true, visit);
+    }
+    return failures;
   }
 
   /** Like `read`, but in the order in which the records were written. */
@@ -224,7 +261,9 @@ function readTraces(history: MessageHistory, from: number, filter: IdFilter): Hi
   for (const { traces, texts } of history.chunks.toReversed()) {
     const found: HistoryTrace[] = [];
     scanItems(traces.view(), isWanted, (item) => void found.push(readTrace(item, texts)));
-    for (const trace of found) newest.set(`${trace.originQueue} ${trace.originSequence}`, trace);
+    for (const trace of found)
+      if (trace.worker === undefined)
+        newest.set(`${trace.originQueue} ${trace.originSequence}`, trace);
   }
   return [...newest.values()].filter(({ at }) => at >= from);
 }

@@ -21,6 +21,8 @@ export interface CurrentLease {
   readonly grantedAtMs: number;
   /** Empty unless the queue keeps history. */
   readonly worker: string;
+  /** Whether the message has been cancelled or purged, and will be removed when this lease ends. */
+  readonly isCancelled: boolean;
 }
 
 /** The leases of a Raft group. */
@@ -101,5 +103,6 @@ function leaseAt(page: QueuePage, position: number): CurrentLease | undefined {
     token: page.token(position),
     grantedAtMs: page.visibleAt(position) - page.leaseMs(position),
     worker: page.receivers?.[page.row(position)]?.worker ?? "",
+    isCancelled: page.jobs?.options(position)?.endsAs === "cancelled",
   };
 }

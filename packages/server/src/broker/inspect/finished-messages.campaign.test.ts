@@ -57,7 +57,7 @@ test("an attempt from before a retry of the dead letter is not attributed to the
   bench.failOver("q");
   const { record } = await bench.explain("q", id);
   expect(record?.finished?.worker).toBe("mailer@192.0.2.7");
-  expect(record?.job?.attempts.map(({ worker }) => worker)).toEqual([undefined]);
+  expect(record?.job?.attempts.map(({ worker }) => worker)).toEqual(["tester"]);
 });
 
 test("a dead letter has its truncated stack trace in both queues", async () => {

@@ -6,11 +6,12 @@ interface Finishing {
   readonly body: string;
   readonly count: number;
   readonly token: number;
+  readonly uncountedToken?: number | undefined;
   readonly failure: string;
 }
 
 /** The expected record of a finished message. */
-export interface ExpectedRecord extends Omit<Finishing, "token"> {
+export interface ExpectedRecord extends Omit<Finishing, "token" | "uncountedToken"> {
   readonly outcome: string;
   readonly worker: string;
   readonly at: number;
@@ -46,8 +47,10 @@ export class HistoryModel {
       this.#receives.push({ firstToken, worker: this.#periodMs > 0 ? worker : "" });
   }
 
-  finished({ id, body, count, token, failure }: Finishing, outcome: string, at: number): void {
+  finished(message: Finishing, outcome: string, at: number): void {
     if (this.#periodMs === 0) return;
+    const { id, body, count, failure } = message;
+    const token = message.uncountedToken ?? message.token;
     const receive = this.#receives.findLast(({ firstToken }) => firstToken <= token);
     const worker = outcome === "moved" ? "" : (receive?.worker ?? "");
     this.#written += 1;
