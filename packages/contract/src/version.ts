@@ -147,11 +147,12 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 24,
-    schemas: "3b4c55b5a583939d",
+    schemas: "dd69c00847dbedfd",
     summary:
       "A retention that is off, lists of queues by retention, interruptions, " +
       "whether a subscription keeps its copies, the source in lists and cancellations of move tasks, " +
       "the maximum length, the time since an expiry and the audit queue in queue statistics, " +
+      "the runs of finished messages, cancelled holders, attempts before a redrive, " +
       "the removal of LookService.",
   },
 ];

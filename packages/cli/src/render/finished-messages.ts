@@ -35,7 +35,7 @@ export function renderFinished(
         message.id,
         outcome,
         ...times,
-        formatCount(message.attempts),
+        [formatCount(message.attempts), ...remarksOn(message)].join(", "),
         worker,
         preview(message),
       ];
@@ -64,6 +64,7 @@ export function renderFinishedLine(message: PeekedMessage, preview: Preview): st
     message.id,
     outcome.padEnd("cancelled".length),
     message.attempts === 0 ? "" : `attempt ${message.attempts}`,
+    remarksOn(message).join(", "),
     runMs === undefined ? "" : `ran ${formatElapsed(runMs)}`,
     worker,
     preview(message),
@@ -87,6 +88,19 @@ export function renderRecord(record: PeekedMessage | undefined, preview: Preview
     ["body", preview(record)],
   ] as const;
   return `\n${renderPairs(pairs.filter(([, value]) => value !== ""))}`;
+}
+
+/** Lists what the number of attempts does not say about a message's runs. */
+function remarksOn({ finished, job }: PeekedMessage): string[] {
+  const { outcome, wasRunning, postponements, interruptions } = finished ?? {};
+  const counted = (count: number | undefined, verb: string): string[] =>
+    count === undefined ? [] : [`${verb} ${count === 1 ? "once" : `${count} times`}`];
+  return [
+    ...(job?.attempts[0]?.isBeforeRedrive ? ["after a redrive"] : []),
+    ...(wasRunning ? [`${outcome} while running`] : []),
+    ...counted(postponements, "postponed"),
+    ...counted(interruptions, "interrupted"),
+  ];
 }
 
 function formatElapsed(ms: number | undefined): string {

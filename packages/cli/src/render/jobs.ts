@@ -124,8 +124,8 @@ function renderAttempts(attempts: readonly FailedAttempt[]): string {
       { title: "worker" },
       { title: "error" },
     ],
-    attempts.map(({ number, failedAtMs, error, worker = "unknown" }) => [
-      String(number),
+    attempts.map(({ number, failedAtMs, error, worker = "unknown", isBeforeRedrive }) => [
+      isBeforeRedrive ? `${number} (before redrive)` : String(number),
       formatTime(failedAtMs),
       worker,
       error,

@@ -47,8 +47,12 @@ export function describeHolder({
   worker = "an unknown worker",
   runningMs,
   isWaiting,
+  isCancelled,
 }: JobHolder): string {
-  return `${isWaiting ? "waiting for a handler" : `running for ${formatShortDuration(runningMs)}`} on ${worker}`;
+  const state = isWaiting
+    ? "waiting for a handler"
+    : `running for ${formatShortDuration(runningMs)}`;
+  return `${isCancelled ? "cancelled, but still " : ""}${state} on ${worker}`;
 }
 
 /** Returns the three lines of a diagnosis. */

@@ -312,6 +312,9 @@ function peekedOf(message: PeekedMessageMessage): PeekedMessage {
         waitMs: Number(finished.waitMs),
         runMs: finished.runMs === undefined ? undefined : Number(finished.runMs),
         worker: finished.worker,
+        ...(finished.wasRunning && { wasRunning: true }),
+        ...(finished.postponements > 0 && { postponements: finished.postponements }),
+        ...(finished.interruptions > 0 && { interruptions: finished.interruptions }),
       },
     }),
   };

@@ -16,13 +16,16 @@ export function jobDetailsOf(message: DetailsMessage): JobDetails {
     priority: priorityOf(message.priority),
     slot,
     expiresInMs: expiresInMs === undefined ? undefined : Number(expiresInMs),
-    attempts: message.attempts.map(({ number, failedAtMs, failure, stack, worker }) => ({
-      number,
-      failedAtMs: Number(failedAtMs),
-      error: failure,
-      ...(stack !== undefined && { stack }),
-      ...(worker !== undefined && { worker }),
-    })),
+    attempts: message.attempts.map(
+      ({ number, failedAtMs, failure, stack, worker, isBeforeRedrive }) => ({
+        number,
+        failedAtMs: Number(failedAtMs),
+        error: failure,
+        ...(stack !== undefined && { stack }),
+        ...(worker !== undefined && { worker }),
+        ...(isBeforeRedrive && { isBeforeRedrive }),
+      }),
+    ),
     progress,
     keepsResult,
   };

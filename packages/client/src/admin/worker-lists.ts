@@ -34,8 +34,13 @@ export function queueWorkOf({ $typeName, $unknown, ...work }: proto.QueueWork): 
 }
 
 /** Converts the holder of a message. */
-export function jobHolderOf({ worker, runningMs, isWaiting }: proto.JobHolder): JobHolder {
-  return { worker, runningMs: Number(runningMs), isWaiting };
+export function jobHolderOf({
+  worker,
+  runningMs,
+  isWaiting,
+  isCancelled,
+}: proto.JobHolder): JobHolder {
+  return { worker, runningMs: Number(runningMs), isWaiting, ...(isCancelled && { isCancelled }) };
 }
 
 function hostWorkOf({ $typeName, $unknown, ...host }: proto.HostWork): HostWork {

@@ -112,12 +112,18 @@ export interface PeekedMessage {
     readonly outcome: string;
     /** When the message finished, as a Unix timestamp in milliseconds. */
     readonly finishedAtMs: number;
-    /** The milliseconds from the send to the first receive, or to the end if there was none. It includes any delay. */
+    /** The milliseconds from the send to the first attempt, or to the end if there was none. It includes any delay. */
     readonly waitMs: number;
-    /** The milliseconds from the last receive to the end of that attempt. */
+    /** The milliseconds from the last receive to the end of that run, even if it was postponed or interrupted. */
     readonly runMs: number | undefined;
-    /** The worker of the last attempt: `host:pid` for this client, and otherwise its access key and address. */
+    /** The worker of the last run: `host:pid` for this client, and otherwise its access key and address. */
     readonly worker: string | undefined;
+    /** Present if the message was cancelled, or reached the end of its retention period, during its last attempt. */
+    readonly wasRunning?: true;
+    /** How often workers postponed the message. The count stops at 100, and is absent if it is 0. */
+    readonly postponements?: number;
+    /** How often a worker's shutdown interrupted the message without using an attempt. It is absent if it is 0. */
+    readonly interruptions?: number;
   };
 }
 
@@ -294,6 +300,8 @@ export interface FailedAttempt {
   readonly error: string;
   /** The stack trace. Only a queue with history keeps it, and only for the most recent attempt that had one. */
   readonly stack?: string;
-  /** The worker of the attempt, if it is known. */
+  /** The worker of the attempt. Only a queue with history still knows it after a restart or a change of leader. */
   readonly worker?: string;
+  /** Present if the message has been redriven since, which starts the numbers of the attempts again. */
+  readonly isBeforeRedrive?: true;
 }

@@ -53,6 +53,8 @@ export interface JobHolder {
   readonly runningMs: number;
   /** Whether the job still waits for a free handler. */
   readonly isWaiting: boolean;
+  /** Present if the job has been cancelled or purged. It is removed when its handler ends or its lease expires. */
+  readonly isCancelled?: true;
 }
 
 /** What the leader has seen of a queue's jobs during `observedMs`. */

@@ -25,13 +25,16 @@ export function AttemptList(props: AttemptListProps): ReactNode {
     <ol className="rows">
       {mergeRepeats(attempts)
         .toReversed()
-        .map(({ firstNumber, number, failedAtMs, failure, stack, worker }) => (
+        .map(({ firstNumber, number, failedAtMs, failure, stack, worker, isBeforeRedrive }) => (
           <li key={`${number} ${failedAtMs}`}>
             <strong>
               {firstNumber === number ? `Attempt ${number}` : `Attempts ${firstNumber}–${number}`}
+              {isBeforeRedrive && " before the redrive"}
             </strong>
             <span className="quiet">{timestamp(Number(failedAtMs))}</span>
-            <span className="quiet">on {escapeDisplayControls(worker ?? "an unknown worker")}</span>
+            {worker !== undefined && (
+              <span className="quiet">on {escapeDisplayControls(worker)}</span>
+            )}
             <code className="rows__error">
               {escapeDisplayControls(failure || "No reason was reported")}
             </code>
@@ -52,7 +55,11 @@ function mergeRepeats(attempts: readonly FailedAttempt[]): readonly AttemptRow[]
   for (const attempt of attempts) {
     const last = rows.at(-1);
     const isSame = last?.failure === attempt.failure && last.worker === attempt.worker;
-    if (isSame && last.number + 1 === attempt.number)
+    if (
+      isSame &&
+      last.isBeforeRedrive === attempt.isBeforeRedrive &&
+      last.number + 1 === attempt.number
+    )
       rows[rows.length - 1] = { ...last, ...attempt, stack: attempt.stack || last.stack };
     else rows.push({ ...attempt, firstNumber: attempt.number });
   }

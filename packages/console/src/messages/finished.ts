@@ -14,6 +14,19 @@ export function describeRun({ waitMs, runMs, worker }: FinishedDetails): string 
   return `${waited} and ran ${elapsed(Number(runMs))}${worker ? ` on ${worker}` : ""}`;
 }
 
+/** Lists the attempts of a finished message if they are remarkable, and its runs that used no attempt. */
+export function describeAttempts(
+  { outcome, wasRunning, postponements, interruptions }: FinishedDetails,
+  receiveCount: number,
+): readonly string[] {
+  const attempts = receiveCount > 1 ? [plural(receiveCount, "attempt")] : [];
+  return [
+    ...(wasRunning ? [`${outcome} during attempt ${receiveCount}`] : attempts),
+    ...(postponements > 0 ? [plural(postponements, "postponement")] : []),
+    ...(interruptions > 0 ? [plural(interruptions, "interruption")] : []),
+  ];
+}
+
 /** Says how far back a history reaches. */
 export function describeCoverage({ sinceMs, evicted }: HistoryCoverage, nowMs: number): string {
   const reach = `The history reaches back ${duration(nowMs - Number(sinceMs))}, to ${timestamp(Number(sinceMs))}.`;

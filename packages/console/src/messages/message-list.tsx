@@ -13,7 +13,7 @@ import { Link } from "../components/link.tsx";
 import { duration, excerpt, plural, timestamp } from "../text/format.ts";
 import { AttemptList } from "./attempt-list.tsx";
 import { AttributeFacts } from "./attribute-facts.tsx";
-import { describeRun, outcomeOf } from "./finished.ts";
+import { describeAttempts, describeRun, outcomeOf } from "./finished.ts";
 import { WholeBody } from "./whole-body.tsx";
 
 /** The controls on both sides of a list entry. */
@@ -106,12 +106,12 @@ export function excerptOf({ body, isLost }: PeekedMessage): string {
 
 /** Returns a message's group, its holder, and its times and attempts once it has finished. */
 export function metaOf({ groupId, finished, receiveCount, heldBy }: PeekedMessage): string {
-  const attempts = finished !== undefined && receiveCount > 1 && plural(receiveCount, "attempt");
+  const attempts = finished === undefined ? [] : describeAttempts(finished, receiveCount);
   return [
     groupId && `group ${groupId}`,
     heldBy && describeHolder(heldBy),
     finished && describeRun(finished),
-    attempts,
+    ...attempts,
   ]
     .filter(Boolean)
     .join(" · ");
@@ -139,8 +139,9 @@ const STATES: Readonly<Record<string, string>> = {
 };
 
 /** Names a message's state, with the time left on its delay or lease. */
-export function stateOf({ state, remainingMs, finished }: PeekedMessage): string {
+export function stateOf({ state, remainingMs, finished, heldBy }: PeekedMessage): string {
   if (finished !== undefined) return outcomeOf(finished);
+  if (heldBy?.isCancelled) return "cancelled, stopping";
   const name = STATES[state] ?? state;
   return remainingMs === undefined ? name : `${name}, ${duration(Number(remainingMs))} left`;
 }

@@ -78,6 +78,9 @@ interface FinishedDetails {
   readonly waitMs: number;
   readonly runMs: number | undefined;
   readonly worker: string | undefined;
+  readonly wasRunning: boolean;
+  readonly postponements: number;
+  readonly interruptions: number;
 }
 
 /** How far back the history of a queue reaches. */

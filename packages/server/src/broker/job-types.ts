@@ -41,6 +41,8 @@ export interface FailedAttempt {
   readonly stack?: string;
   /** Absent if the leader does not know it. */
   readonly worker?: string;
+  /** Set if the message has been redriven since this attempt. */
+  readonly isBeforeRedrive?: true;
   readonly failure: string;
 }
 

@@ -82,3 +82,17 @@ test("queue show has the reach of the history and the workers", async () => {
   await own.queue("q").receive();
   expect((await run("queue", "show", "q")).out).toMatch(/^workers +1$.* busy +\S+ ago /ms);
 });
+
+test("history and peek show that a job was cancelled while it ran", async () => {
+  const { run, client } = setUp();
+  const queue = (await client("q")).queue("q");
+  await run("queue", "set", "q", "--history", "24h");
+  const { messageId } = await queue.send("hello");
+  const messages = await queue.receive();
+  await queue.cancel(messageId, { running: true });
+  expect((await run("message", "peek", "q", "--state", "in-flight")).out).toContain(
+    "cancelled, but still running",
+  );
+  await queue.tombstone(messages);
+  expect((await run("history", "q")).out).toContain("1, cancelled while running");
+});

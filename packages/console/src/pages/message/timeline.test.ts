@@ -65,3 +65,29 @@ test.each([
     "Dead letter. It does not run in orders again unless it is redriven.",
   ]);
 });
+
+test("the timeline of a cancelled job that still runs promises no acknowledgement", () => {
+  const message = create(PeekedMessageSchema, {
+    state: "in_flight",
+    heldBy: { isCancelled: true },
+  });
+  const steps = timelineOf("orders", message, create(ExplainMessageResponseSchema), 3);
+  expect(steps.map(({ title }) => title)).toEqual(["Sent", "Cancelled", "Removed"]);
+});
+
+test("the timeline of a redriven job shows the redrive before its next receive", () => {
+  const message = create(PeekedMessageSchema, {
+    state: "finished",
+    receiveCount: 1,
+    firstReceivedAtMs: 5n,
+    job: { attempts: [{ number: 3, isBeforeRedrive: true }] },
+    finished: { outcome: "done" },
+  });
+  const steps = timelineOf("orders", message, create(ExplainMessageResponseSchema), undefined);
+  expect(steps.map(({ title }) => title)).toEqual([
+    "Sent",
+    "Redriven",
+    "Received again",
+    "Finished: done",
+  ]);
+});

@@ -46,10 +46,19 @@ export function timelineOf(
   const sentAtMs = Number(message.sentAtMs);
   const by = sender === "" || sender === "anonymous" ? "" : ` by ${sender}`;
   const steps: Step[] = [{ title: "Sent", text: `${timestamp(sentAtMs)}${by}`, when: "past" }];
+  const earlier = message.job?.attempts.findLast(({ isBeforeRedrive }) => isBeforeRedrive);
+  if (earlier !== undefined) {
+    const text = `It had failed at attempt ${earlier.number}. The count of attempts started again.`;
+    steps.push({ title: "Redriven", text, when: "past" });
+  }
   if (firstReceivedAtMs !== undefined) {
     const waited = duration(Number(firstReceivedAtMs) - sentAtMs);
     const text = `${timestamp(Number(firstReceivedAtMs))}, after ${waited}`;
-    steps.push({ title: "First received", text, when: "past" });
+    steps.push({
+      title: earlier === undefined ? "First received" : "Received again",
+      text,
+      when: "past",
+    });
   }
   if (receiveCount > 1) {
     const failure = message.job?.attempts.at(-1)?.failure || failureOf(message);
@@ -69,6 +78,10 @@ export function timelineOf(
     const text = "A worker asked to run it later, which does not use an attempt.";
     steps.push({ title: "Postponed", text, when: "past" });
   }
+  if ((message.finished?.interruptions ?? 0) > 0) {
+    const text = "The shutdown of a worker ended a run, which did not use an attempt.";
+    steps.push({ title: "Interrupted", text, when: "past" });
+  }
   steps.push(currentStep(message, explained));
   const next = nextStep(message, receivesMax);
   return next === undefined ? steps : [...steps, next];
@@ -77,13 +90,15 @@ export function timelineOf(
 const HELD_BACK: ReadonlySet<string> = new Set(["blocked", "paused", "full", "limited", "slot"]);
 
 function currentStep(
-  { state, finished }: PeekedMessage,
+  { state, finished, heldBy }: PeekedMessage,
   { reason, remainingMs }: ExplainMessageResponse,
 ): Step {
   if (finished !== undefined) {
     const text = `${timestamp(Number(finished.finishedAtMs))}. It ${describeRun(finished)}.`;
     return { title: `Finished: ${outcomeOf(finished)}`, text, when: "now" };
   }
+  if (heldBy?.isCancelled)
+    return { title: "Cancelled", text: "Its worker still holds its lease.", when: "now" };
   const left = remainingMs === undefined ? "" : ` ${duration(Number(remainingMs))} more.`;
   switch (state) {
     case "delayed":
@@ -113,9 +128,15 @@ function currentStep(
 }
 
 function nextStep(
-  { state, receiveCount }: PeekedMessage,
+  { state, receiveCount, heldBy }: PeekedMessage,
   receivesMax: number | undefined,
 ): Step | undefined {
+  if (heldBy?.isCancelled)
+    return {
+      title: "Removed",
+      text: "It is removed when its handler ends or its lease expires.",
+      when: "next",
+    };
   const left = receivesMax === undefined ? undefined : receivesMax - receiveCount;
   if (state === "in_flight") {
     const text =

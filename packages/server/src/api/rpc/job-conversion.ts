@@ -22,12 +22,9 @@ export function toJobDetails(job: JobDetails): MessageInitShape<typeof JobDetail
   return {
     priority,
     keepsResult,
-    attempts: job.attempts.map(({ number, failedAtMs, failure, stack, worker }) => ({
-      worker,
-      stack,
-      number,
-      failedAtMs: BigInt(Math.round(failedAtMs)),
-      failure,
+    attempts: job.attempts.map((attempt) => ({
+      ...attempt,
+      failedAtMs: BigInt(Math.round(attempt.failedAtMs)),
     })),
     slot,
     expiresInMs:

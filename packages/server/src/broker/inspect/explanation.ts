@@ -60,6 +60,8 @@ export interface ExplanationFacts {
   readonly lastReceiveAgoMs: number | undefined;
 }
 
+type FinishedDetails = NonNullable<PeekedMessage["finished"]>;
+
 type Diagnosis = Pick<Explanation, "reason" | "text"> & {
   readonly remainingMs?: number | undefined;
 };
@@ -70,7 +72,8 @@ const EXPIRED = "expired";
 const GONE = {
   expired: "gone: it expired at the end of its retention period, without being acknowledged",
   "ttl-expired": "gone: its time to live ended before a worker had processed it",
-  removed: "gone: it was acknowledged, purged or moved to another queue; it did not expire here",
+  removed:
+    "gone: it was acknowledged, cancelled, replaced, purged or moved to another queue; it did not expire here",
   unknown: "gone: it was deleted, its retention period expired, or it was never in this queue",
 } as const;
 
@@ -122,8 +125,38 @@ export function withHistory(
   const { finished, receiveCount, job } = record;
   const ago = formatDuration(wallMs - finished.finishedAtMs);
   const since = finished.outcome === "dead" ? "; it is no longer a dead letter" : "";
-  const text = `finished: it ${FINISHED[finished.outcome]} ${ago} ago, ${afterAttempts(receiveCount)}${since}`;
-  return { ...extended, text, receiveCount, job };
+  const isCancellation = finished.outcome === "cancelled" && finished.wasRunning;
+  const how = isCancellation ? "was cancelled" : FINISHED[finished.outcome];
+  const postponements = finished.postponements || undefined;
+  const attempts = describeAttempts(receiveCount, finished) + sinceRedrive(job);
+  const runs = describePostponements({ postponements }) + describeInterruptions(finished);
+  const text = `finished: it ${how} ${ago} ago, ${attempts}${runs}${since}`;
+  return {
+    ...extended,
+    text,
+    receiveCount,
+    job,
+    ...(postponements !== undefined && { postponements }),
+  };
+}
+
+/** Says when a message finished in relation to its attempts. A message without an attempt may still have run. */
+function describeAttempts(count: number, finished: FinishedDetails): string {
+  if (finished.wasRunning) return `during attempt ${count}`;
+  const hasRun =
+    finished.runMs !== undefined || finished.postponements + finished.interruptions > 0;
+  return count === 0 && hasRun ? "without using an attempt" : afterAttempts(count);
+}
+
+function describeInterruptions({ interruptions }: FinishedDetails): string {
+  return interruptions === 0
+    ? ""
+    : `; the shutdown of a worker has interrupted it ${times(interruptions)}`;
+}
+
+/** A redrive resets the count of attempts, but the list of failed attempts keeps the earlier ones. */
+function sinceRedrive(job: JobDetails | undefined): string {
+  return job?.attempts[0]?.isBeforeRedrive ? " since it was redriven" : "";
 }
 
 function diagnose(facts: ExplanationFacts): Diagnosis {
@@ -169,9 +202,10 @@ function describeLease(
   if (heldBy === undefined) return `leased to a worker for ${formatRemaining(remainingMs)}`;
   const worker = hidesWorkers ? "a worker" : (heldBy.worker ?? "an unknown worker");
   const time = heldBy.runningMs < 1_000 ? "less than a second" : formatDuration(heldBy.runningMs);
-  return heldBy.isWaiting
+  const held = heldBy.isWaiting
     ? `held for ${time} by ${worker}, which has not started it yet`
     : `running for ${time} on ${worker}`;
+  return heldBy.isCancelled ? `cancelled, but still ${held}` : held;
 }
 
 /** Names the queue that stores the dead letter only if the user has chosen it. */
@@ -185,7 +219,7 @@ function describeDeadLetter(
   if (lastFailure === EXPIRED && job?.attempts.at(-1)?.failure !== EXPIRED)
     return `${start} because its time to live ended`;
   const why = lastFailure === undefined ? "" : `; last error: ${lastFailure}`;
-  return `${start} ${afterAttempts(receiveCount)}${why}`;
+  return `${start} ${afterAttempts(receiveCount)}${sinceRedrive(job)}${why}`;
 }
 
 function diagnoseReady(facts: ExplanationFacts, groupId: string | undefined): Diagnosis {
@@ -252,7 +286,10 @@ function describeUndeliverable({ message, deadLetterQueue }: ExplanationFacts): 
 }
 
 /** A postponement leaves no receive and no failed attempt, so nothing else explains the age of such a message. */
-function describePostponements({ postponements, sentAgoMs }: ExplanationFacts): string {
+function describePostponements({
+  postponements,
+  sentAgoMs,
+}: Pick<ExplanationFacts, "postponements" | "sentAgoMs">): string {
   if (postponements === undefined) return "";
   const bound = postponements >= POSTPONEMENTS_COUNTED_MAX ? "at least " : "";
   const since =

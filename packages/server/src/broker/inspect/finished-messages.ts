@@ -21,6 +21,7 @@ import type {
 } from "../inspect-api.ts";
 import type { JobDetails } from "../job-types.ts";
 import { advanceCursor, parseCursor } from "./history-cursor.ts";
+import { markRedrive } from "./redriven-attempts.ts";
 
 type FinishedRecord = FinishedPage["records"][number];
 type Traces = FinishedPage["traces"];
@@ -167,11 +168,12 @@ export class FinishedMessages {
     );
     const { bytes: secret } = this.#calls.secret.get();
     const publish = excerpt?.publish;
-    const { worker } = record;
-    // The record names the worker of the last delivery. A redrive starts the numbers of the attempts again.
-    const attempts = (job?.attempts ?? []).map((attempt, at, all) => {
+    const { worker, wasRunning = false, postponements = 0, interruptions = 0 } = record;
+    const hasUncountedRuns = postponements + interruptions > 0;
+    // Below feature level 10, the record's own worker is the only one that survives a change of leader.
+    const attempts = markRedrive(job?.attempts ?? [], record).map((attempt, at, all) => {
       const isLast = at === all.length - 1 && attempt.number === receiveCount;
-      const isOwn = isLast && attempt.failedAtMs >= record.firstReceivedMs;
+      const isOwn = isLast && !hasUncountedRuns && attempt.failedAtMs >= record.firstReceivedMs;
       return isOwn && worker !== "" ? { ...attempt, worker } : attempt;
     });
     const texts = { slot: job?.slot || undefined, progress: job?.progress || undefined };
@@ -201,7 +203,10 @@ export class FinishedMessages {
         finishedAtMs: wallMs,
         waitMs,
         runMs,
-        worker: record.worker || undefined,
+        worker: worker || undefined,
+        wasRunning,
+        postponements,
+        interruptions,
       },
     };
   }

@@ -286,6 +286,8 @@ test("expired messages are counted on every node, and explain tells them from re
     });
   }
   expect(await explain(cluster, "short", one)).toMatch(/^gone: it expired/);
-  expect(await explain(cluster, "short", purged)).toMatch(/^gone: it was acknowledged, purged/);
+  expect(await explain(cluster, "short", purged)).toMatch(
+    /^gone: it was acknowledged, cancelled, replaced, purged/,
+  );
   expect(await explain(cluster, "q", one)).toMatch(/or it was never in this queue$/);
 });
