@@ -1,5 +1,5 @@
 /** Tests the membership operations in a cluster with data groups. */
-import { monotonic, must } from "@kqueuey/base";
+import { logIndex, monotonic, must, nodeId } from "@kqueuey/base";
 import { LEVEL_MAX } from "@kqueuey/queue";
 import { LEAVING, REMOVED } from "@kqueuey/replica";
 import { expect, test } from "vitest";
@@ -194,4 +194,26 @@ test("the zone risk names a data group whose voters share a zone, although group
 test("spreadOverZones takes one node of each zone before a second of any", () => {
   const nodes = ["a", "a", "a", "b", "", ""].map((zone, at) => ({ id: at + 1, zone }));
   expect(spreadOverZones(nodes, 5).map(({ id }) => id)).toEqual([1, 4, 5, 6, 2]);
+});
+
+test("a node that is copying a data group is behind by the entries that it lacks", () => {
+  const cluster = new MemoryCluster({ nodes: 3 });
+  cluster.advance(2_000);
+  const { groups } = cluster.leader.engine;
+  const id = nodeId(cluster.follower.id);
+  const behind = (): number | undefined =>
+    membersOf(cluster)
+      .list()
+      .find((each) => each.id === id)?.behind;
+  expect(behind()).toBe(0);
+  const report = must(groups.reportOf(id), "the follower's report");
+  const followed = must(
+    report.replicas.find(({ leader }) => leader === undefined),
+    "a follower",
+  );
+  const copying = { ...followed, applied: logIndex(0), isCounted: false };
+  const replicas = report.replicas.map((each) => (each === followed ? copying : each));
+  groups.record(id, { ...report, replicas });
+  expect(followed.applied).toBeGreaterThan(0);
+  expect(behind()).toBe(followed.applied);
 });
