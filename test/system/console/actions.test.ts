@@ -192,3 +192,28 @@ test("a new FIFO queue deduplicates by body only if the user chooses that", asyn
     expect(await client.describeQueue(`${name}.fifo`)).toMatchObject({ available });
   }
 });
+
+test("a shorter retention deletes messages only after a confirmation that counts them", async () => {
+  await client.createQueue("aging", { attributes: { retentionMs: 4 * 86_400_000 } });
+  await client.queue("aging").sendBatch(times(100, "old"));
+  const page = await open("/queues/aging/settings");
+  await click(page, "Change settings");
+  await page.locator("[name=retentionMs]").fill("1");
+  await page.locator("[name=retentionMs-unit]").selectOption("min");
+  // One minute is the shortest retention.
+  const oldestMs = async () =>
+    (await client.listQueueStats({ queues: ["aging"] })).queues[0]?.oldestMs;
+  await expect.poll(oldestMs, { timeout: 120_000, interval: 1_000 }).toBeGreaterThan(61_000);
+  await click(page, "Save");
+  await page.getByText("deletes up to 100 messages at once").waitFor();
+  await click(page, "Keep");
+  await click(page, "Save");
+  await page.getByText("deletes up to 100 messages at once").waitFor();
+  expect(await client.describeQueue("aging")).toMatchObject({
+    available: 100,
+    attributes: { retentionMs: 4 * 86_400_000 },
+  });
+  await click(page, "Save and delete messages");
+  await page.getByText("Settings of aging saved").waitFor();
+  await expect.poll(() => client.describeQueue("aging")).toMatchObject({ available: 0 });
+});

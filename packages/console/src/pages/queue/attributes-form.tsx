@@ -9,6 +9,7 @@ import type {
 import type { ReactNode } from "react";
 import { queueApi } from "../../api/clients.ts";
 import { EditForm } from "../../components/edit-form.tsx";
+import { useRetentionConfirmation } from "./retention-confirmation.tsx";
 
 /** What the dialogs get from the settings tab. */
 export interface AttributesDialogProps {
@@ -38,6 +39,15 @@ export function AttributesForm(props: AttributesFormProps): ReactNode {
   const { description, changesIn, onChange, onClose, children } = props;
   const { queue } = description;
   const toasts = Toast.useToastManager();
+  const retention = useRetentionConfirmation();
+  const confirm = async (form: FormData, current: DescribeQueueResponse): Promise<boolean> => {
+    const changes = changesIn(form, current.attributes);
+    // Saving reports an invalid form.
+    return (
+      typeof changes === "string" ||
+      (await retention.confirm(queue, changes.attributes?.retentionMs))
+    );
+  };
   const save = async (
     form: FormData,
     current: DescribeQueueResponse,
@@ -51,13 +61,17 @@ export function AttributesForm(props: AttributesFormProps): ReactNode {
     return undefined;
   };
   return (
-    <EditForm
-      value={description}
-      reread={() => queueApi.describeQueue({ queue })}
-      onSave={save}
-      onClose={onClose}
-    >
-      {children}
-    </EditForm>
+    <>
+      <EditForm
+        confirm={confirm}
+        value={description}
+        reread={() => queueApi.describeQueue({ queue })}
+        onSave={save}
+        onClose={onClose}
+      >
+        {children}
+      </EditForm>
+      {retention.dialog}
+    </>
   );
 }
