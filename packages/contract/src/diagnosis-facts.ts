@@ -11,6 +11,8 @@ import type {
 /** Why a queue's jobs are not running. The texts contain workers' names and errors, which the caller must escape. */
 export interface QueueDiagnosis {
   readonly kind:
+    | "retention"
+    | "full"
     | "paused"
     | "crashing"
     | "slot_held"
@@ -23,6 +25,7 @@ export interface QueueDiagnosis {
     | "limited"
     | "blocked"
     | "retrying"
+    | "too_few_groups"
     | "too_few_workers";
   readonly cause: string;
   readonly facts: string;
@@ -88,6 +91,11 @@ export function sum<Key extends string>(
   key: Key,
 ): number {
   return items.reduce((total, item) => total + (item[key] ?? 0), 0);
+}
+
+/** Counts the queue's messages in all states. */
+export function countMessages({ available, inFlight, delayed }: DiagnosedStats): number {
+  return available + inFlight + delayed;
 }
 
 /** Returns the name of the queue. */

@@ -2,10 +2,12 @@
  * Explains why a queue's jobs are not running, in the words that the command line and the console both print.
  *
  * The first rule that applies wins, and a cause comes before its symptoms: crashing workers also look absent and fail
- * their jobs, hung handlers also fill a concurrency limit, and every incident leaves too few workers.
+ * their jobs, hung handlers also fill a concurrency limit, and every incident leaves too few workers. Only a loss
+ * of jobs comes before its cause, which it then includes.
  */
 import { describeBacklogLimit, diagnoseBacklog, isOldBacklog } from "./backlog.ts";
 import {
+  countMessages,
   describeBacklog,
   describeLoad,
   describeStreak,
@@ -28,6 +30,7 @@ import {
   isExpiring,
   mayRetryEndlessly,
 } from "./job-diagnosis.ts";
+import { checkLoss, isLosingJobs } from "./loss-diagnosis.ts";
 import { AUDIT_SENDER, ownerOfManagedQueue } from "./managed-queues.ts";
 import { formatCount, formatNames } from "./quantities.ts";
 import type {
@@ -66,6 +69,7 @@ export function stateOfWorker(worker: DiagnosedWorkers["workers"][number]): stri
 /** Whether the queue can have a diagnosis at all, so that it is worthwhile to list its workers. */
 export function mayNeedDiagnosis(stats: DiagnosedStats): boolean {
   if (ownerOfManagedQueue(nameOf(stats)) !== undefined) return false;
+  if (isLosingJobs(stats)) return true;
   if (stats.isPaused) return stats.available > 0;
   if ((stats.recentFailures ?? 0) >= CRASHES_MIN) return true;
   if (isExpiring(stats) || mayRetryEndlessly(stats)) return true;
@@ -75,7 +79,7 @@ export function mayNeedDiagnosis(stats: DiagnosedStats): boolean {
 /**
  * Returns the diagnosis, or undefined if nothing is wrong. `messages` are the results of `peeksForDiagnosis`. Without
  * them or `list`, it says what the other evidence supports. The statistics do not identify a named dead-letter queue,
- * for which the caller should discard `no_worker`.
+ * for which the caller should discard `no_worker` and `retention`.
  */
 export function diagnoseQueue(
   stats: DiagnosedStats,
@@ -87,10 +91,14 @@ export function diagnoseQueue(
   const live = workers.filter(isLiveWorker);
   const running = work?.running ?? stats.inFlight;
   const waiting = stats.available + Math.max(0, stats.inFlight - running);
-  const evidence = { ...stats, queue: nameOf(stats), work, messages, live, running, waiting };
-  const cause = findCause(evidence);
+  // Only a node that has the setting marks the audit queue, and a node of the previous release never does.
+  const isAuditQueue = stats.isAuditQueue || messages?.some(isAuditRecord);
+  const queue = nameOf(stats);
+  const evidence = { ...stats, queue, isAuditQueue, work, messages, live, running, waiting };
+  const found = findCause(evidence);
   // Nothing has to consume the audit queue, which keeps its records for its retention period.
-  if (cause?.kind === "no_worker" && messages?.some(isAuditRecord)) return undefined;
+  const backlog = isAuditQueue && found?.kind === "no_worker" ? undefined : found;
+  const cause = checkLoss(evidence, backlog) ?? backlog;
   if (cause === undefined || !stats.recentExpiries) return cause;
   return {
     ...cause,
@@ -116,6 +124,7 @@ function findCause(evidence: Evidence): Verdict {
     checkExpiry(evidence) ??
     checkEndlessRetries(evidence) ??
     checkGroups(evidence) ??
+    checkFailureRate(evidence) ??
     checkLimit(evidence) ??
     checkCapacity(evidence) ??
     checkHeldSlots(evidence, 1)
@@ -211,11 +220,9 @@ function checkHosts(evidence: Evidence): Verdict {
 }
 
 function checkFailures(evidence: Evidence): Verdict {
-  const { queue, work, recentFailures = 0, failedPerSecond = 0, deadLetters = 0 } = evidence;
-  const pending = evidence.available + evidence.inFlight + evidence.delayed;
-  if (pending + deadLetters < FAILING_JOBS_MIN) return undefined;
-  const command = pending === 0 ? `dlq list ${queue}` : `message peek ${queue} --state all`;
-  const next = `read the errors, and fix the handler or what it calls: kqueuey ${command}`;
+  const { work, recentFailures = 0, failedPerSecond = 0 } = evidence;
+  if (!hasSeveralJobs(evidence)) return undefined;
+  const next = adviseOnFailures(evidence);
   if (work?.total === undefined) {
     if (recentFailures < FAILURES_MIN || failedPerSecond === 0 || evidence.deletedPerSecond > 0)
       return undefined;
@@ -229,6 +236,34 @@ function checkFailures(evidence: Evidence): Verdict {
   const hosts = work.hosts.filter((host) => host.consecutiveFailures > 0);
   const facts = describeStreak(work.total, hosts);
   return { kind: "failing", cause: "every job fails", facts, next };
+}
+
+/** Finds the failures that successes interrupt, such as those of one customer's jobs, which never form a streak. */
+function checkFailureRate(evidence: Evidence): Verdict {
+  const { work, recentFailures = 0, recentDeliveries = 0, failedPerSecond = 0 } = evidence;
+  const others = recentDeliveries - recentFailures - evidence.inFlight;
+  if (!hasSeveralJobs(evidence) || others < FAILURES_MIN) return undefined;
+  if (recentFailures < Math.max(others, 2 * FAILURES_MIN)) return undefined;
+  const { lastFailedAgoMs = Infinity, lastFailure = "" } = work?.total ?? {};
+  if (failedPerSecond === 0 && lastFailedAgoMs >= LONG_MS) return undefined;
+  const error = lastFailure === "" ? "" : `, the last with: ${lastFailure}`;
+  return {
+    kind: "failing",
+    cause: "most attempts fail",
+    facts: `${formatCount(recentFailures)} of ${formatCount(recentDeliveries)} attempts failed in 15 minutes${error}`,
+    next: adviseOnFailures(evidence),
+  };
+}
+
+function hasSeveralJobs(evidence: Evidence): boolean {
+  return countMessages(evidence) + (evidence.deadLetters ?? 0) >= FAILING_JOBS_MIN;
+}
+
+function adviseOnFailures(evidence: Evidence): string {
+  const { queue } = evidence;
+  const command =
+    countMessages(evidence) === 0 ? `dlq list ${queue}` : `message peek ${queue} --state all`;
+  return `read the errors, and fix the handler or what it calls: kqueuey ${command}`;
 }
 
 function checkStall(evidence: Evidence): Verdict {
@@ -277,23 +312,35 @@ function checkLimit(evidence: Evidence): Verdict {
 }
 
 function checkCapacity(evidence: Evidence): Verdict {
-  const { work, running, waiting, deletedPerSecond } = evidence;
+  const { queue, work, waiting, deletedPerSecond, sentPerSecond } = evidence;
+  const isFifo = isFifoQueueName(queue);
+  // Nothing runs in the moment between two jobs of one message group.
+  const running = Math.max(evidence.running, isFifo && deletedPerSecond > 0 ? 1 : 0);
   if (!isOldBacklog(evidence) || running === 0 || waiting <= running) return undefined;
   const slots = sum(evidence.live, "concurrency");
-  // Free handlers of a FIFO queue wait for the order of its groups, even at a moment when no receive waits.
-  const isFifo = isFifoQueueName(evidence.queue);
-  if (isFifo && running < slots) return undefined;
-  if (evidence.receivesWaiting > 0 && (slots === 0 || running < slots)) return undefined;
+  const hasFreeHandlers = slots === 0 ? evidence.receivesWaiting > 0 : running < slots;
+  if (!isFifo && hasFreeHandlers && evidence.receivesWaiting > 0) return undefined;
   // The rate covers a few seconds, so it says little about jobs that take longer.
   const meanMs = Number(work?.meanRunMs ?? 0);
   const perSecond = meanMs >= 1_000 ? (running * 1_000) / meanMs : deletedPerSecond;
-  const drainMs = (waiting * 1_000) / perSecond;
-  if (perSecond === 0 || drainMs < LONG_MS) return undefined;
-  const facts = `${describeLoad(evidence)}, which will take about ${formatAge(drainMs)}`;
+  if (perSecond === 0 || (waiting * 1_000) / perSecond < LONG_MS) return undefined;
+  const drainMs = (waiting * 1_000) / Math.max(0, perSecond - sentPerSecond);
+  const facts = Number.isFinite(drainMs)
+    ? `${describeLoad(evidence)}, which will take about ${formatAge(drainMs)}`
+    : `${describeLoad(evidence)}, and jobs arrive at least as fast as they finish`;
+  const isBurst = Math.max(drainMs, Number(evidence.oldestMs)) < BURST_MS;
+  // Free handlers of a FIFO queue wait for the order of its groups, so more workers would not help.
+  if (isFifo && hasFreeHandlers) {
+    const cause = "too few message groups, each of which runs one job at a time";
+    const next = `spread the jobs over more groups, or make them faster; see their groups: kqueuey message peek ${queue}`;
+    // The rate of a new leader still includes the pause of the failover.
+    const isSettled = (work?.observedMs ?? 0) >= LONG_MS;
+    return isBurst || !isSettled ? undefined : { kind: "too_few_groups", cause, facts, next };
+  }
   const remedy = "start more workers, or raise their concurrency";
   const next = isFifo ? `${remedy} if several groups wait` : remedy;
   const diagnosis = { kind: "too_few_workers", cause: "too few workers", facts, next } as const;
-  if (Math.max(drainMs, Number(evidence.oldestMs)) >= BURST_MS) return diagnosis;
+  if (!isBurst) return diagnosis;
   const cause = "jobs wait for a free worker";
   return { ...diagnosis, cause, next: `to finish sooner, ${next}`, isExpected: true };
 }

@@ -6,11 +6,16 @@ type Milliseconds = number | bigint;
 /** The statistics of a queue, which the API names in `queue` and the client in `name`. */
 export type DiagnosedStats = Omit<Backlog, "queue"> & {
   readonly delayed: number;
+  readonly sentPerSecond: number;
   readonly deletedPerSecond: number;
   readonly failedPerSecond?: number | undefined;
   readonly recentFailures?: number | undefined;
   readonly recentDeliveries?: number | undefined;
   readonly recentExpiries?: number | undefined;
+  readonly expired?: number | bigint | undefined;
+  readonly lastExpiredAgoMs?: Milliseconds | undefined;
+  readonly maxMessages?: number | undefined;
+  readonly isAuditQueue?: boolean | undefined;
   readonly deadLetters?: number | undefined;
   readonly deadLetterQueue?: string | undefined;
 } & ({ readonly queue: string } | { readonly name: string });

@@ -96,6 +96,17 @@ describe("the console", () => {
     for (let at = 0; at < 10; at++) await client.purgeQueue(`tenant-0000${at}`);
   });
 
+  test("the overview names a full queue", async () => {
+    const client = createClient({ endpoints: [...cluster.endpoints] });
+    onTestFinished(() => client.close());
+    await client.createQueue("capped", { attributes: { maxMessages: 2 } });
+    await client.queue("capped").sendBatch(["a", "b"]);
+    const { page } = await visit(browser, consoleUrl(""));
+    await page.getByText("capped: the queue is full").waitFor();
+    await page.context().close();
+    await client.deleteQueue("capped");
+  });
+
   test("a queue can be created, sent to, inspected, purged and deleted from the console", async () => {
     const { page, errors } = await visit(browser, consoleUrl("/queues"));
     await page.getByRole("button", { name: "New queue" }).click();

@@ -139,6 +139,46 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
     expected: ["too_few_workers", /which will take about [45]m/],
     isExpected: true,
   },
+  "growing-backlog": {
+    jobs: 0,
+    stage({ work, send, sleep }) {
+      work("web-1", take(3_000));
+      // The rates cover only a few seconds, so the jobs must keep arriving while the commands run.
+      for (let ms = 0; ms < CHECK_AT_MS + 30_000; ms += 1_000)
+        void sleep(ms)
+          .then(() => send(2))
+          .catch(() => undefined);
+    },
+    expected: ["too_few_workers", /waiting, and jobs arrive at least as fast as they finish$/],
+  },
+  "one-large-group.fifo": {
+    jobs: 3_000,
+    stage: ({ work }) => work("web-1", take(1_000)),
+    expected: ["too_few_groups", /waiting, which will take about 4\dm/],
+  },
+  "retention-with-a-slow-worker": {
+    jobs: 0,
+    attributes: { retentionMs: 90_000 },
+    stage: (stage) => [stage.work("web-1", take(3_000)), sendSteadily(stage, 20)],
+    expected: ["retention", /^\d+ deleted, the last /],
+  },
+  "full-under-a-limit": {
+    jobs: 20,
+    attributes: { maxMessages: 20, limit: { rate: { count: 1, perMs: 3_600_000 } } },
+    stage: ({ work }) => work("web-1", take(10)),
+    expected: ["full", /^19 of at most 20 messages.*held back by its rate limit/],
+  },
+  "one-customer-fails": {
+    jobs: 0,
+    attributes: QUICK_RETRIES,
+    async stage(stage) {
+      await stage.send(4);
+      const { messages } = await stage.client.peekMessages(stage.queue);
+      stage.work("web-1", (app, id) => messages.some((each) => each.id === id) && fail(app, id));
+      await sendSteadily(stage, 1);
+    },
+    expected: ["failing", /^\d+ of \d+ attempts failed in 15 minutes, the last with: .*database/],
+  },
   "group-on-hold": {
     jobs: 0,
     async stage({ work, send }) {
@@ -203,7 +243,7 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
   },
 
   "advancing-group.fifo": { jobs: 600, stage: ({ work }) => work("web-1", take(1_000)) },
-  "slowly-advancing-group.fifo": { jobs: 50, stage: ({ work }) => work("web-1", take(45_000)) },
+  "slowly-advancing-group.fifo": { jobs: 15, stage: ({ work }) => work("web-1", take(45_000)) },
   "delaying.fifo": {
     jobs: 600,
     attributes: { delayMs: 30_000 },
@@ -290,7 +330,7 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
   },
   "recovered-long-job": {
     jobs: 1,
-    attributes: QUICK_RETRIES,
+    attributes: { ...QUICK_RETRIES, attempts: 0 },
     stage({ work }) {
       let attempts = 0;
       work("web-1", (app, id) => (++attempts <= 10 ? fail : take(600_000))(app, id));
