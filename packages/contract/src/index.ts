@@ -138,6 +138,7 @@ export {
   REQUEST_ID_WINDOW_MS,
   STRICT_LIMITS,
 } from "./limits.ts";
+export { isLosingJobs } from "./loss-diagnosis.ts";
 export {
   AUDIT_SENDER,
   attemptsOf,
@@ -185,6 +186,8 @@ export {
 export type { DiagnosedMessage } from "./queue-evidence.ts";
 export type { QueueFeature, QueueKind } from "./queue-features.ts";
 export { excludedBy, QUEUE_FEATURES, whyUnsupported } from "./queue-features.ts";
+export type { QueueRankings } from "./queue-rankings.ts";
+export { RANKED_QUEUES_SHOWN, rankQueues } from "./queue-rankings.ts";
 export { redact } from "./redaction.ts";
 export type { PartitionKey } from "./routes.ts";
 export { groupOfReceipt, routeOfRequestId } from "./routes.ts";

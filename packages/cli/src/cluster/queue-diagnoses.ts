@@ -5,6 +5,7 @@ import {
   type DiagnosedMessage,
   diagnoseQueue,
   isGroupBlocked,
+  isLosingJobs,
   mayNeedDiagnosis,
   peeksForDiagnosis,
   type QueueDiagnosis,
@@ -16,22 +17,12 @@ import { ignoreUnlessCancelled } from "./queue-stats.ts";
 /** An unavailable partition must not delay a command for long. */
 const TIMEOUT_MS = 3_000;
 
-/**
- * Diagnoses the 50 most suspicious queues. Failures and busy workers are less often deliberate than absent workers.
- * `unblocked` names those of them that have no blocked message group.
- */
+/** Diagnoses the 50 most suspicious queues. `unblocked` names those of them that have no blocked message group. */
 export async function diagnoseQueues(
   client: ClusterClient,
   rows: readonly QueueRow[],
   signal: AbortSignal,
 ): Promise<Diagnoses & { readonly unblocked: ReadonlySet<string> }> {
-  const urgencyOf = ({
-    deletedPerSecond,
-    inFlight,
-    workers = 0,
-    recentFailures = 0,
-  }: QueueRow): number =>
-    deletedPerSecond > 0 ? 0 : 1 + Math.sign(inFlight + workers + recentFailures);
   const suspects = rows
     .filter(mayNeedDiagnosis)
     .sort((a, b) => urgencyOf(b) - urgencyOf(a) || b.available - a.available);
@@ -52,7 +43,14 @@ export async function diagnoseQueues(
   return { diagnoses, unexamined, unblocked };
 }
 
-/** Diagnoses one queue. It is normal for a dead-letter queue to have no worker. */
+/** A loss is the most urgent. Failures and busy workers are less often deliberate than absent workers. */
+function urgencyOf(row: QueueRow): number {
+  const { deletedPerSecond, inFlight, workers = 0, recentFailures = 0 } = row;
+  if (isLosingJobs(row)) return 3;
+  return deletedPerSecond > 0 ? 0 : 1 + Math.sign(inFlight + workers + recentFailures);
+}
+
+/** Diagnoses one queue. It is normal for a dead-letter queue to have no worker, and to let its messages expire. */
 export async function diagnoseRow(
   client: ClusterClient,
   row: QueueRow,
@@ -73,7 +71,9 @@ export async function diagnoseRow(
   ).then((pages) => pages.flatMap((page) => page.messages), ignoreUnlessCancelled);
   const evidence = messages?.map(evidenceOf);
   const diagnosis = diagnoseQueue(row, list, evidence);
-  const isStore = diagnosis?.kind === "no_worker" && listCommandOf(messages?.[0]) !== undefined;
+  const isStore =
+    (diagnosis?.kind === "no_worker" || diagnosis?.kind === "retention") &&
+    listCommandOf(messages?.[0]) !== undefined;
   return {
     diagnosis: isStore ? undefined : diagnosis,
     isBlocked: isGroupBlocked(row, list, evidence),

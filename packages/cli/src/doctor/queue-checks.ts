@@ -7,7 +7,10 @@ import {
   diagnoseBacklog,
   errorMessage,
   ownerOfManagedQueue,
+  type QueueRankings,
+  RANKED_QUEUES_SHOWN,
   rankBacklogs,
+  rankQueues,
   scanBacklogs,
 } from "@kqueuey/contract";
 import { deadLetterCommandOf, diagnoseQueues } from "../cluster/queue-diagnoses.ts";
@@ -21,11 +24,16 @@ import type { Finding } from "./finding.ts";
 /** The pause between two pages of statistics, which leaves the leader time for its clients. */
 const PAGE_PAUSE_MS = 200;
 
+/** The result of checking the queues. */
+export interface QueueCheck {
+  readonly findings: readonly Finding[];
+  readonly seesNoQueue: boolean;
+  /** The first queues of each list. It is absent if no queue was listed. */
+  readonly rankings?: QueueRankings<QueueRow>;
+}
+
 /** Checks the queues until `signal` is aborted. A check that cannot be completed is a note, not an error. */
-export async function checkQueues(
-  client: ClusterClient,
-  signal: AbortSignal,
-): Promise<{ readonly findings: readonly Finding[]; readonly seesNoQueue: boolean }> {
+export async function checkQueues(client: ClusterClient, signal: AbortSignal): Promise<QueueCheck> {
   let found: Backlog[] = [];
   const examined = new Map<string, string | undefined>();
   const notes: Finding[] = [];
@@ -71,7 +79,14 @@ export async function checkQueues(
     ...deadLetterNotes(rows.values(), warned),
   ];
   // A listing that has failed also has no rows, but it has a note.
-  return { findings, seesNoQueue: rows.size === 0 && notes.length === 0 };
+  if (rows.size === 0) return { findings, seesNoQueue: notes.length === 0 };
+  const { failures, oldest, withoutWorkers } = rankQueues([...rows.values()], warned);
+  const rankings = {
+    failures: failures.slice(0, RANKED_QUEUES_SHOWN),
+    oldest: oldest.slice(0, RANKED_QUEUES_SHOWN),
+    withoutWorkers: withoutWorkers.slice(0, RANKED_QUEUES_SHOWN),
+  };
+  return { findings, seesNoQueue: false, rankings };
 }
 
 /** For a caller that sees no queue, notes that its key is the reason if the nodes' metrics count any queues. */

@@ -36,7 +36,22 @@ test("dead letters are listed under their queue, and never as a backlog or as a 
   const names = (rows: readonly { queue: string }[]) => rows.map(({ queue }) => queue);
   expect(names(lists.failures)).toEqual(["invoices"]);
   expect(names(lists.deadLetters)).toEqual(["shared-dead", "mail.fifo", "invoices"]);
-  expect(names(lists.oldest)).toEqual(["forgotten", "paused", "busy"]);
+  expect(names(lists.oldest)).toEqual(["busy", "forgotten", "paused"]);
   expect(names(lists.withoutWorkers)).toEqual(["forgotten"]);
   expect(names(lists.suspects)).toEqual(["invoices", "busy"]);
+});
+
+test("a full queue is diagnosed although its messages are young, and an isolated failure is not listed", () => {
+  const lists = attentionOf({
+    oldest: statsOf({ queue: "capped", available: 19, inFlight: 1, workers: 1, maxMessages: 20 }),
+    failing: statsOf(
+      { queue: "large", recentFailures: 10, recentDeliveries: 5_000 },
+      { queue: "healthy", recentFailures: 1, recentDeliveries: 217 },
+      { queue: "small", recentFailures: 1, recentDeliveries: 20 },
+    ),
+    managed: [],
+    backlogs: { urgent: [], omitted: 0, deadLetterQueues: new Set() },
+  });
+  expect(lists.failures.map(({ queue }) => queue)).toEqual(["large", "small"]);
+  expect(lists.suspects.map(({ queue }) => queue)).toEqual(["large", "capped"]);
 });

@@ -1,10 +1,11 @@
 /** Sorts the queues that need attention into the four lists of the overview. Dead letters are never a backlog. */
 import {
   diagnoseBacklog,
-  isOldBacklog,
   mayNeedDiagnosis,
   ownerOfManagedQueue,
+  type QueueRankings,
   type QueueStats,
+  rankQueues,
 } from "@kqueuey/contract";
 import type { Backlogs } from "../api/backlogs.ts";
 
@@ -29,11 +30,8 @@ interface DeadLetterCount {
 }
 
 /** The lists, each with its most urgent queue first. */
-export interface Attention {
-  readonly failures: readonly QueueStats[];
+export interface Attention extends QueueRankings<QueueStats> {
   readonly deadLetters: readonly DeadLetterCount[];
-  readonly oldest: readonly QueueStats[];
-  readonly withoutWorkers: readonly QueueStats[];
   /** The queues that may have a diagnosis, except those that `Backlogs.omitted` counts. */
   readonly suspects: readonly QueueStats[];
 }
@@ -53,17 +51,11 @@ export function attentionOf({ oldest, failing, managed, backlogs }: AttentionSou
   const isHolder = ({ queue }: QueueStats): boolean => holders.has(queue);
   const urgent = new Set(backlogs.urgent.map(({ queue }) => queue));
   return {
-    failures: known
-      .filter((stats) => stats.recentFailures > 0 || stats.failedPerSecond > 0)
-      .sort((a, b) => b.recentFailures - a.recentFailures || b.failedPerSecond - a.failedPerSecond),
+    ...rankQueues(known, backlogs.deadLetterQueues),
     deadLetters: [...managed, ...known.filter(isHolder)]
       .map((holder) => deadLettersIn(holder, known))
       .filter(({ total }) => total > 0)
       .sort((a, b) => b.total - a.total),
-    oldest: oldest.filter((stats) => !isHolder(stats) && hasBacklog(stats)),
-    withoutWorkers: known
-      .filter((stats) => !isHolder(stats) && lacksWorkers(stats))
-      .sort((a, b) => b.available - a.available),
     suspects: known
       .filter(mayNeedDiagnosis)
       .filter((stats) => urgent.has(stats.queue) || diagnoseBacklog(stats) === undefined)
@@ -77,18 +69,4 @@ function deadLettersIn(holder: QueueStats, known: readonly QueueStats[]): DeadLe
   const source = sources.length === 1 ? sources[0]?.queue : undefined;
   const queue = ownerOfManagedQueue(holder.queue) ?? source ?? holder.queue;
   return { queue, holder, total: holder.available + holder.inFlight + holder.delayed };
-}
-
-/** Messages that are being processed, or that workers are about to receive, are normal traffic. */
-function hasBacklog(stats: QueueStats): boolean {
-  if (stats.available + stats.inFlight === 0) return false;
-  return isOldBacklog(stats) || lacksWorkers(stats) || (stats.isPaused && stats.available > 0);
-}
-
-function lacksWorkers(stats: QueueStats): boolean {
-  if (stats.available === 0 || stats.isPaused) return false;
-  return (
-    stats.workers + stats.inFlight + stats.receivesWaiting === 0 ||
-    diagnoseBacklog(stats) === "unconsumed"
-  );
 }

@@ -14,7 +14,7 @@ test("doctor exits according to its most severe finding and suggests a fix for e
   t.spy.stubStatus([{}]);
   expect(await t.run("doctor")).toMatchObject({
     code: 0,
-    out: "OK    cluster  node 1 is the leader\n\nno problems found\n",
+    out: "OK    cluster  node 1 is the leader\n\nthe checks that ran have passed\n",
   });
 
   t.spy.stubStatus([{}], { pausedQueues: ["orders"] });
@@ -133,6 +133,47 @@ test("doctor warns about dead letters and a blocked group, and notes a queue wit
   expect(code).toBe(5);
 });
 
+test("doctor lists five queues for each kind of evidence, also in JSON, and claims only its checks", async () => {
+  const t = setUp();
+  t.spy.stubStatus([{}]);
+  const idle = ["q1", "q2", "q3", "q4", "q5", "q6"];
+  const client = await t.client("mail", "empty", ...idle);
+  await client.queue("mail").send("a");
+  const options = { retryDelayMs: () => 10_000, onError: () => undefined };
+  client.queue("mail").work(() => Promise.reject(new Error("refused")), options);
+  await (await t.cluster()).advance("2m");
+  for (const [at, name] of idle.entries()) {
+    await client.queue(name).sendBatch(Array.from({ length: at + 1 }, () => "a"));
+    await (await t.cluster()).advance(1_500);
+  }
+  // The default of 25 attempts will end the failing job, so it is evidence but no finding.
+  const { code, out } = await t.run("doctor");
+  expect(code).toBe(0);
+  expect(out).toMatch(/leader\n\nmost failures:\n {2}mail {2}1\d of 1\d attempts failed in 15 min/);
+  expect(out).toMatch(/\noldest backlog:\n {2}q1 {2}1 available, 0 in flight, the oldest is/);
+  expect(out).toMatch(/\nno worker:\n( {2}q.*\n){5}\nthe checks that ran have passed\n$/);
+  const named = (...names: string[]) => names.map((name) => ({ name }));
+  expect(JSON.parse((await t.run("doctor", "--json")).out).queues).toMatchObject({
+    failures: named("mail"),
+    oldest: named("q1", "q2", "q3", "q4", "q5"),
+    withoutWorkers: named("q6", "q5", "q4", "q3", "q2"),
+  });
+});
+
+test("doctor reports what a retention has deleted for 15 minutes, also in an empty queue", async () => {
+  const t = setUp();
+  t.spy.stubStatus([{}]);
+  const client = await t.client();
+  await client.createQueue("exports", { attributes: { retentionMs: 60_000 } });
+  await client.queue("exports").sendBatch(["a", "b"]);
+  await (await t.cluster()).advance("15m");
+  expect((await t.run("doctor")).out).toMatch(
+    /exports: the retention period deletes.*\(2 deleted.*\n1 queue needs attention\n$/s,
+  );
+  await (await t.cluster()).advance("2m");
+  expect((await t.run("doctor")).out).not.toContain("exports");
+});
+
 test("doctor shows the last error of a job that keeps failing without a limit on attempts", async () => {
   const t = setUp();
   t.spy.stubStatus([{}]);
@@ -169,7 +210,7 @@ test.each([
   ["KmsMasterKeyId", /^WARN +queues +KmsMasterKeyId has no effect.* in orders$/m, 5],
   ["KmsMasterKeyId", /^WARN +topics +KmsMasterKeyId has no effect.* in news$/m, 5],
   ["SqsManagedSseEnabled", /^NOTE +queues +SqsManagedSseEnabled has no effect/m, 0],
-  ["Policy", /leader\n\nno problems found/, 0],
+  ["Policy", /leader\n\nthe checks that ran have passed/, 0],
 ])("for the attribute %s, doctor prints %s", async (attribute, line, code) => {
   const t = setUp();
   t.spy.stubStatus([{}]);

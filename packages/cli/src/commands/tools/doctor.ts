@@ -18,13 +18,14 @@ import { checkKeyFiles } from "../../doctor/key-file-check.ts";
 import { mergeNodeFindings } from "../../doctor/merge-findings.ts";
 import { checkNode, type NodeCheck, readMetrics } from "../../doctor/node-check.ts";
 import { checkPartitions } from "../../doctor/partition-checks.ts";
-import { checkHiddenQueues, checkQueues } from "../../doctor/queue-checks.ts";
+import { checkHiddenQueues, checkQueues, type QueueCheck } from "../../doctor/queue-checks.ts";
 import { checkDeadLetterMemory, checkDefaultRetention } from "../../doctor/retention-checks.ts";
 import { checkDeletedTopics, checkTopics } from "../../doctor/topic-checks.ts";
 import { checkPodZones } from "../../doctor/zone-check.ts";
 import type { CliContext } from "../../environment.ts";
 import { CommandExit, EXIT_CODE } from "../../errors/exit-code.ts";
 import { formatShortDuration } from "../../render/progress.ts";
+import { renderRankings } from "../../render/queue-rankings.ts";
 import { escapeControls } from "../../render/table.ts";
 
 /** Timeout for fetching the cluster status, and again for checking the queues and the nodes. */
@@ -32,6 +33,7 @@ const TIMEOUT_MS = 10_000;
 /** The tolerated clock skew between nodes. HTTP Date headers have a resolution of one second. */
 const CLOCK_SKEW_MAX_MS = 2_500;
 const NO_NODE = { id: 0, clientUrl: "" };
+const UNCHECKED: QueueCheck = { findings: [], seesNoQueue: false };
 
 interface Options extends ClusterOptions {
   readonly all?: boolean;
@@ -47,6 +49,7 @@ export function addDoctor(parent: Command, context: CliContext): void {
         "Checks the leader and every node: reported conditions, latency, clock, disk, certificates " +
         "and version. Also looks for dead letters, queues that need " +
         "partitions, topics that cannot deliver, and the last backup. " +
+        "Then lists the queues with the most failures, the oldest backlog and no worker. " +
         `Exits with ${EXIT_CODE.refused} if there are warnings, and with ` +
         `${EXIT_CODE.unavailable} if there are critical problems.`,
     );
@@ -58,17 +61,17 @@ export function addDoctor(parent: Command, context: CliContext): void {
 }
 
 async function runChecks(context: CliContext, options: Options): Promise<void> {
-  const { status, queueFindings, seesNoQueue } = await withClient(
+  const { status, queues } = await withClient(
     context,
     { ...options, timeout: options.timeout ?? TIMEOUT_MS },
     async (client) => {
       const status = await client.clusterStatus({ signal: context.signal });
-      if (status.leader === undefined) return { status, queueFindings: [], seesNoQueue: false };
+      if (status.leader === undefined) return { status, queues: UNCHECKED };
       const signal = timeLimit(context);
       const http = new NodeHttp(context, options, status);
       const metricsOf = (node: number): Promise<string> =>
         readMetrics(http, status.nodes.find(({ id }) => id === node) ?? NO_NODE, signal);
-      const [{ findings, seesNoQueue }, ...others] = await Promise.all([
+      const [checked, ...others] = await Promise.all([
         checkQueues(client, signal),
         checkQueueEncryption(client, signal),
         checkDefaultRetention(client, signal),
@@ -76,9 +79,10 @@ async function runChecks(context: CliContext, options: Options): Promise<void> {
         checkTopics(client, Date.now(), signal),
         checkPartitions({ client, status, metricsOf, nowMs: Date.now(), signal }),
       ]);
-      return { status, queueFindings: [...findings, ...others.flat()], seesNoQueue };
+      return { status, queues: { ...checked, findings: [...checked.findings, ...others.flat()] } };
     },
   );
+  const { findings: queueFindings, seesNoQueue, rankings } = queues;
   learnMembers(context, options, status.nodes);
   const http = new NodeHttp(context, options, status);
   const signal = timeLimit(context);
@@ -118,8 +122,11 @@ async function runChecks(context: CliContext, options: Options): Promise<void> {
   ];
   // Scripts select findings by their node, so only the text merges them.
   const merged = [...general, ...mergeNodeFindings(ofNodes)];
-  const text = renderFindings(options.all ? merged : foldPassed(merged), queueNotes);
-  print(context, options, { json: { severity: worst, findings }, text });
+  const text =
+    renderFindings(options.all ? merged : foldPassed(merged), queueNotes) +
+    (rankings === undefined ? "" : renderRankings(rankings)) +
+    renderSummary(merged, queueNotes.length);
+  print(context, options, { json: { severity: worst, findings, queues: rankings ?? null }, text });
   if (worst === "critical") throw new CommandExit(EXIT_CODE.unavailable);
   if (worst === "warning") throw new CommandExit(EXIT_CODE.refused);
 }
@@ -210,7 +217,7 @@ function foldPassed(findings: readonly Finding[]): readonly Finding[] {
 
 const LABELS = { ok: "OK  ", warning: "WARN", critical: "FAIL" } as const;
 
-/** Renders the notes on jobs that do not run, then the other findings by severity, and then a summary line. */
+/** Renders the notes on jobs that do not run, and then the other findings by severity. */
 function renderFindings(findings: readonly Finding[], queueNotes: readonly Finding[]): string {
   const rankOf = (finding: Finding): number =>
     queueNotes.includes(finding) ? -1 : SEVERITIES.indexOf(finding.severity);
@@ -223,13 +230,17 @@ function renderFindings(findings: readonly Finding[], queueNotes: readonly Findi
       ? line
       : `${line}${" ".repeat(width + 8)}next: ${escapeControls(next)}\n`;
   });
+  return lines.join("");
+}
+
+/** Renders the last line. The checks miss some incidents, so it never claims that there is no problem. */
+function renderSummary(findings: readonly Finding[], diagnosed: number): string {
   const problems = findings.filter(({ severity }) => severity !== "ok").length;
-  const diagnosed = queueNotes.length;
   const counts = [
     problems === 0 ? [] : `${problems} ${problems === 1 ? "problem" : "problems"} found`,
     diagnosed === 0
       ? []
       : `${diagnosed} ${diagnosed === 1 ? "queue needs" : "queues need"} attention`,
   ];
-  return `${lines.join("")}\n${counts.flat().join("; ") || "no problems found"}\n`;
+  return `\n${counts.flat().join("; ") || "the checks that ran have passed"}\n`;
 }

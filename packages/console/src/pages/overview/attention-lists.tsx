@@ -1,5 +1,5 @@
 /** The four lists with which the overview opens: failures, dead letters, old backlogs and queues without workers. */
-import { ownerOfManagedQueue, type QueueStats } from "@kqueuey/contract";
+import { ownerOfManagedQueue, type QueueStats, RANKED_QUEUES_SHOWN } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import type { Backlogs } from "../../api/backlogs.ts";
 import { inspectApi } from "../../api/clients.ts";
@@ -11,11 +11,10 @@ import type { QueueTab } from "../../routes.ts";
 import { failedPercentOf } from "../../stats/failure-rate.ts";
 import { age, count, duration, plural, rate, shortCount } from "../../text/format.ts";
 
-const ROWS_SHOWN = 5;
 /** Two more streams would take too many of the browser's six connections, so these rankings are polled, slowly. */
 const RANKINGS_EVERY_MS = 10_000;
 /** One more row than is shown tells whether the list is complete. */
-const LARGEST = { descending: true, limit: ROWS_SHOWN + 1 };
+const LARGEST = { descending: true, limit: RANKED_QUEUES_SHOWN + 1 };
 
 interface Row {
   readonly queue: string;
@@ -54,7 +53,7 @@ export function AttentionLists({ lists, failing, managed }: LiveAttention): Reac
     <div className="attention">
       <List
         title="Failures"
-        emptyText="No attempt has failed recently."
+        emptyText="No queue has more than isolated failures."
         ranking={failing}
         rows={lists.failures.map(failureRowOf)}
       />
@@ -96,7 +95,8 @@ export function AttentionLists({ lists, failing, managed }: LiveAttention): Reac
 }
 
 async function loadFailing(signal: AbortSignal): Promise<readonly QueueStats[]> {
-  const request = { sort: "failed", omitManaged: true, ...LARGEST };
+  // The default page is longer than the list, which leaves out the queues with isolated failures.
+  const request = { sort: "failed", descending: true, omitManaged: true };
   return (await inspectApi.listQueueStats(request, { signal })).queues;
 }
 
@@ -139,10 +139,10 @@ function List({ title, emptyText, rows, tab = "now", ranking }: ListProps): Reac
     <section className="panel" aria-label={title}>
       <div className="panel__head">
         <h2>{title}</h2>
-        {rows.length > ROWS_SHOWN && <Link to={{ page: "queues" }}>More queues</Link>}
+        {rows.length > RANKED_QUEUES_SHOWN && <Link to={{ page: "queues" }}>More queues</Link>}
       </div>
       <ul>
-        {rows.slice(0, ROWS_SHOWN).map(({ queue, key = queue, detail, figure }) => (
+        {rows.slice(0, RANKED_QUEUES_SHOWN).map(({ queue, key = queue, detail, figure }) => (
           <li key={key}>
             <Link to={{ page: "queue", queue, tab }}>{queue}</Link>
             <span className="attention__detail">{detail}</span>
