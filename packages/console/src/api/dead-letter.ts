@@ -2,8 +2,6 @@
 import { sourceOf } from "@kqueuey/client/shared";
 import { describeExpiredLease, ownerOfManagedQueue, type PeekedMessage } from "@kqueuey/contract";
 
-export { sourceOf };
-
 /**
  * Whether only a task can redrive this dead letter of the queue `holder`, because the cluster has not stored its source
  * with it. The source of a topic's copy in a queue that the user has chosen is known only from its subscription.

@@ -1,4 +1,6 @@
 /** The expandable list of peeked messages. */
+
+import { sourceOf } from "@kqueuey/client/shared";
 import {
   escapeDisplayControls,
   type JobDetails,
@@ -7,7 +9,7 @@ import {
   type PeekedMessage,
 } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
-import { failureOf, sourceOf } from "../api/dead-letter.ts";
+import { failureOf } from "../api/dead-letter.ts";
 import { Fact } from "../components/fact.tsx";
 import { Link } from "../components/link.tsx";
 import { duration, excerpt, plural, timestamp } from "../text/format.ts";

@@ -1,6 +1,8 @@
 /** Builds a message's headline and its timeline: past events, its current state, and what happens next. */
+
+import { sourceOf } from "@kqueuey/client/shared";
 import type { ExplainMessageResponse, PeekedMessage } from "@kqueuey/contract";
-import { failureOf, sourceOf } from "../../api/dead-letter.ts";
+import { failureOf } from "../../api/dead-letter.ts";
 import { describeRun, outcomeOf } from "../../messages/finished.ts";
 import { duration, plural, sentence, timestamp } from "../../text/format.ts";
 
