@@ -62,3 +62,14 @@ test("corruption replaces the lost quorum as the problem only on a single node",
   expect(adviceFor(1)).toContain("kqueuey restore");
   expect(adviceFor(3)).toMatch(/^check \/readyz.*kqueuey recover --group 1/);
 });
+
+test("without any quorum, the advice is an export and promises no working queues", () => {
+  const { nodes, groups } = statusOf(3, [2, 3], {}, {});
+  const [problem] = groupProblems({
+    nodes,
+    groups: groups.map((group) => ({ ...group, ...LOST })),
+  });
+  expect(problem?.advice).toBe(
+    "start nodes 2, 3; if the nodes are permanently lost, stop the others and export their data with kqueuey recover DIR... --to FILE",
+  );
+});

@@ -76,7 +76,6 @@ export function groupProblems(status: PlacementSummary): readonly GroupProblem[]
   const down = status.nodes.filter(({ healthy }) => !healthy).map(({ id }) => id);
   const lost = groups.filter(({ leader, hasQuorum }) => leader === undefined && !hasQuorum);
   const led = groups.filter(({ leader }) => leader !== undefined);
-  const needed = down.filter((id) => lost.some(({ replicas }) => replicas.includes(id)));
   const stopped = lost.filter(({ replicas }) =>
     status.nodes.some(
       ({ id, conditions = [] }) => replicas.includes(id) && conditions.includes("replica.stopped"),
@@ -93,7 +92,10 @@ export function groupProblems(status: PlacementSummary): readonly GroupProblem[]
       "critical",
       corruptSingleNode(status) ?? {
         summary: "quorum lost, queues unavailable",
-        advice: `${needed.length > 0 ? `start ${listOf("node", needed)}` : "check /readyz on the nodes with these replicas"}; the queues of other groups keep working; if the nodes are permanently lost, run kqueuey recover --group ${lost.find((group) => !stopped.includes(group))?.id}`,
+        advice: lostQuorumAdvice(
+          status,
+          lost.filter((group) => !stopped.includes(group)),
+        ),
       },
     ),
     ...problemOf(
@@ -123,6 +125,28 @@ export function groupProblems(status: PlacementSummary): readonly GroupProblem[]
       },
     ),
   ];
+}
+
+/** Returns true if no queue is available, because every data group has lost its quorum. */
+export function hasLostAllQueues(status: PlacementSummary): boolean {
+  const groups = dataGroupsOf(status).filter(({ isFounding }) => !isFounding);
+  return groups.length > 0 && groups.every(({ hasQuorum }) => !hasQuorum);
+}
+
+/** A single group can be recovered only through the leader of group 0. Without one, the data must be exported. */
+function lostQuorumAdvice(status: PlacementSummary, lost: readonly GroupSummary[]): string {
+  const needed = status.nodes
+    .filter(({ id, healthy }) => !healthy && lost.some(({ replicas }) => replicas.includes(id)))
+    .map(({ id }) => id);
+  const first =
+    needed.length > 0
+      ? `start ${listOf("node", needed)}`
+      : "check /readyz on the nodes with these replicas";
+  const others = hasLostAllQueues(status) ? "" : "; the queues of other groups keep working";
+  const recovery = status.groups?.some(({ id, hasQuorum }) => id === 0 && !hasQuorum)
+    ? "stop the others and export their data with kqueuey recover DIR... --to FILE"
+    : `run kqueuey recover --group ${lost[0]?.id}`;
+  return `${first}${others}; if the nodes are permanently lost, ${recovery}`;
 }
 
 /** Explains a missing leader if the cluster's only node has corrupt data. Returns undefined for any other cluster. */

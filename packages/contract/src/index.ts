@@ -108,6 +108,7 @@ export {
   describeGroup,
   describeTolerance,
   groupProblems,
+  hasLostAllQueues,
   isMoving,
   listOf,
   showsGroups,
