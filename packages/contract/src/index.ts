@@ -147,6 +147,13 @@ export {
   ownerOfManagedQueue,
   policyWithAttempts,
 } from "./managed-queues.ts";
+export {
+  ATTRIBUTE_NAME,
+  describeInvalidAttributes,
+  describeInvalidContent,
+  EMPTY_BODY,
+  NUMBER_BYTES_MAX,
+} from "./message-rules.ts";
 export type {
   MessageMethod,
   RpcRequest,

@@ -1,6 +1,12 @@
 /** `kqueuey publish --dry-run`: tries messages against a topic's filters, with the matcher that the nodes use. */
 import type { AttributeValue, Subscription } from "@kqueuey/client";
-import { compileFilter, type FilterAttribute, FilterInput, KQueueyError } from "@kqueuey/contract";
+import {
+  compileFilter,
+  describeInvalidContent,
+  type FilterAttribute,
+  FilterInput,
+  KQueueyError,
+} from "@kqueuey/contract";
 import type { MessageObject } from "../../args/input/json-message.ts";
 import { type ClusterOptions, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
@@ -72,7 +78,13 @@ function matcherOf(all: readonly Subscription[]): Matcher {
     filter: compileFilter(filter, filterScope),
   }));
   return ({ body = "", attributes = {} }) => {
-    const input = new FilterInput(body, Object.entries(attributes).map(filterAttributeOf));
+    const typed = Object.entries(attributes).map(filterAttributeOf);
+    const problem = describeInvalidContent(
+      body,
+      typed.map(({ name, dataType, value }) => ({ name, type: dataType, value })),
+    );
+    if (problem !== undefined) throw new KQueueyError("INVALID_MESSAGE", problem);
+    const input = new FilterInput(body, typed);
     const subscriptions = filters.map(({ queue, filter }) => {
       const reasons = filter.mismatches(input);
       return { queue, matches: reasons.length === 0, reasons };

@@ -1,9 +1,15 @@
 /** A message that the user types, to try it against the filters or to publish it. The filters run in the browser. */
-import { compileFilter, FilterInput, type FilterScope, type Subscription } from "@kqueuey/contract";
+import {
+  compileFilter,
+  describeInvalidContent,
+  FilterInput,
+  type FilterScope,
+  type Subscription,
+} from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { Field } from "../../components/form.tsx";
-import { attributesOf } from "../../messages/message-attributes.ts";
-import { count, plural } from "../../text/format.ts";
+import { attributesOf, type TextAttribute } from "../../messages/message-attributes.ts";
+import { count, plural, sentence } from "../../text/format.ts";
 
 /** The texts of the two fields. */
 export interface Sample {
@@ -42,12 +48,23 @@ export function SampleFields({ sample, onChange }: SampleFieldsProps): ReactNode
   );
 }
 
+/** Returns the sample's attributes, or the reason why it cannot be published. */
+export function checkSample({ body, attributes: text }: Sample): TextAttribute[] | string {
+  const attributes = attributesOf(text);
+  if (typeof attributes === "string") return attributes;
+  const problem = describeInvalidContent(
+    body,
+    attributes.map(({ name, type = "String", value }) => ({ name, type, value: value.value })),
+  );
+  return problem === undefined ? attributes : sentence(problem);
+}
+
 /** Matches the sample against the subscriptions that have not ended. */
 export function trySample(sample: Sample, subscriptions: readonly Subscription[]): Trial {
-  const attributes = attributesOf(sample.attributes);
-  if (typeof attributes === "string") return attributes;
-  if (sample.body === "" && attributes.length === 0)
+  if (sample.body === "" && sample.attributes.trim() === "")
     return "Type a message to see which subscriptions it matches. Nothing is published.";
+  const attributes = checkSample(sample);
+  if (typeof attributes === "string") return attributes;
   const input = new FilterInput(
     sample.body,
     attributes.map(({ name, type = "String", value }) => ({

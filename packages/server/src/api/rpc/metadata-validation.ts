@@ -4,13 +4,14 @@
  */
 import { isAscii, isUtf8 } from "node:buffer";
 import { encodeUtf8 } from "@kqueuey/base";
-import { type Limits, MetadataReader, type PackedColumn } from "@kqueuey/contract";
 import {
   ATTRIBUTE_NAME,
+  type Limits,
+  MetadataReader,
   NUMBER_BYTES_MAX,
-  TRACE_HEADER_LENGTH_MAX,
-  validateMessage,
-} from "./message-validation.ts";
+  type PackedColumn,
+} from "@kqueuey/contract";
+import { TRACE_HEADER_LENGTH_MAX, validateMessage } from "./message-validation.ts";
 
 const STRING = encodeUtf8("String");
 const NUMBER = encodeUtf8("Number");
