@@ -2,7 +2,7 @@
  * Retries administration calls until their timeout, so that they outlast an election or a restart. Administration calls
  * have no request ids. After a lost response, a call is therefore repeated only if a repetition is harmless.
  */
-import { KQueueyError } from "@kqueuey/contract";
+import { hasReason, KQueueyError } from "@kqueuey/contract";
 import type { CallOptions } from "../api/call-options.ts";
 import { isFailedTransfer } from "./admin-attempt.ts";
 import type { ClusterHttp, Contact } from "./cluster-http.ts";
@@ -30,6 +30,8 @@ export interface RetryOptions {
 
 interface Progress {
   mayHaveHappened: boolean;
+  /** Whether the cluster has reported that it carries out the change in the background. */
+  isPending: boolean;
   /** Why the most recent attempt failed, unless the timeout ended it. */
   lastError: KQueueyError | undefined;
 }
@@ -57,7 +59,7 @@ export class AdminRetries {
       const text = `timeoutMs is ${timeoutMs}; it must be above 0 and at most ${TIMEOUT_MS_MAX}`;
       throw new KQueueyError("INVALID_ARGUMENT", text);
     }
-    const progress: Progress = { mayHaveHappened: false, lastError: undefined };
+    const progress: Progress = { mayHaveHappened: false, isPending: false, lastError: undefined };
     const waiting = setTimeout(() => {
       if (progress.lastError !== undefined) this.#options.onWaiting?.(progress.lastError);
     }, WAITING_MS);
@@ -94,7 +96,11 @@ export class AdminRetries {
         // A TLS failure before any contact is a configuration error. Later, a certificate may be being replaced.
         const isMisconfigured = contact === undefined && error.details["tls"] === true;
         if (isMisconfigured || isFailedTransfer(error)) throw error;
-        progress.mayHaveHappened ||= isUnknown && effect !== "none";
+        // A node stops when its removal completes, so a caller that reaches only that node never learns the result.
+        const isPending = hasReason(error, "removal-pending");
+        const hasLostTrack = progress.isPending && !isPending && !signal.aborted;
+        progress.isPending ||= isPending;
+        progress.mayHaveHappened ||= (isUnknown && effect !== "none") || hasLostTrack;
         if (isUnknown && effect === "once") throw outcomeUnknown(error);
         if (!signal.aborted) progress.lastError = error;
         await pause(RETRY_DELAY_MS, signal);
