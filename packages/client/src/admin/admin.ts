@@ -220,6 +220,7 @@ export class Admin {
         ...(node.zone !== "" && { zone: node.zone }),
         appliedIndex: Number(node.appliedIndex),
         healthy: node.healthy,
+        ...(node.drained && { drained: true }),
         conditions: node.conditions,
         ...(node.certificateEndsAtMs !== undefined && {
           certificateEndsAtMs: Number(node.certificateEndsAtMs),

@@ -38,6 +38,8 @@ export interface NodeStatus {
   /** The index of the last Raft log entry that the node is known to have applied. */
   readonly appliedIndex: number;
   readonly healthy: boolean;
+  /** Set if an operator has drained the node, so that clients are routed to the others. */
+  readonly drained?: boolean;
   /** Problems that the node reports while it keeps running, such as `disk.full`. Empty if it reports none. */
   readonly conditions: readonly string[];
   /** When the first of the node's certificates or their CAs expires, in Unix milliseconds. Absent without TLS. */

@@ -6,7 +6,7 @@
 
 import { KQueueyError } from "@kqueuey/contract";
 import { isTopicName, topicNameOf } from "@kqueuey/queue";
-import type { Broker, CallContext } from "../broker/broker.ts";
+import type { Broker, CallContext, KeyScope } from "../broker/broker.ts";
 import {
   OPERATIONS,
   type Operation,
@@ -382,6 +382,10 @@ export class AccessControl implements Authorizer {
 
   inspectsOnly({ principal }: CallContext): boolean {
     return this.#rightsOf(principal)?.inspectsOnly === true;
+  }
+
+  scopeOf({ principal }: CallContext): KeyScope | undefined {
+    return this.#rightsOf(principal)?.scope;
   }
 
   hasClusterWideRight({ principal }: CallContext): boolean {

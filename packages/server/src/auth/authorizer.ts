@@ -1,6 +1,6 @@
 /** The interface between the guarded broker, which applies access control, and `AccessControl`, which decides. */
 import type { KQueueyError } from "@kqueuey/contract";
-import type { Broker, CallContext } from "../broker/broker.ts";
+import type { Broker, CallContext, KeyScope } from "../broker/broker.ts";
 import type { Action } from "../config/rights-syntax.ts";
 import type { Host } from "../host/host-port.ts";
 import type { AuditLog } from "./audit/audit-log.ts";
@@ -22,6 +22,8 @@ export interface Authorizer {
   hasRight(context: CallContext, action: Action, name: string): boolean;
   /** Whether the caller has the right `inspect` and no right to change anything. */
   inspectsOnly(context: CallContext): boolean;
+  /** Summarises the caller's rights. Returns undefined if its access key no longer exists. */
+  scopeOf(context: CallContext): KeyScope | undefined;
   /** Whether the caller has a right that is not limited to some queues. */
   hasClusterWideRight(context: CallContext): boolean;
   /** Returns LIMIT_REACHED if a move task for the queue would exceed the caller's share of running tasks. */

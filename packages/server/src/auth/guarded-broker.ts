@@ -170,7 +170,8 @@ function guardClusterCalls(
       const pausedQueues = status.pausedQueues.filter(sees);
       const lastBackup = authorizer.hasClusterWideRight(context) ? status.lastBackup : undefined;
       const inspectsOnly = authorizer.inspectsOnly(context) || undefined;
-      return { ...status, pausedQueues, lastBackup, inspectsOnly };
+      const keyScope = authorizer.scopeOf(context);
+      return { ...status, pausedQueues, lastBackup, inspectsOnly, keyScope };
     },
   };
 }

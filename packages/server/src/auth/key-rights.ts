@@ -4,6 +4,7 @@
  */
 
 import { ownerOfManagedQueue } from "@kqueuey/contract";
+import type { KeyScope } from "../broker/broker.ts";
 import { type Action, ALL, isOperationalRight, splitRight } from "../config/rights-syntax.ts";
 
 const READING_ACTIONS: readonly string[] = ["inspect", "watch", "metrics", "backup"];
@@ -65,6 +66,17 @@ export class Rights {
     return this.isAll || send.hasAll || inspect.hasAll || manage.hasAll || watch.hasAll;
   }
 
+  /** Summarises the rights, so that the console can say what the key may not see. */
+  get scope(): KeyScope {
+    const { send, inspect, manage, watch } = this.#names;
+    return {
+      seesQueues: this.isAll || [send, inspect, manage, watch].some(({ hasAny }) => hasAny),
+      seesAllQueues: this.seesAll,
+      inspects: this.isAll || inspect.hasAny,
+      manages: this.isAll || manage.hasAny,
+    };
+  }
+
   /** Whether the key has any right on the queue, which makes the queue visible to it. */
   sees(queue: string): boolean {
     const { send, inspect, manage, watch } = this.#names;
@@ -77,6 +89,7 @@ export class Rights {
 /** Matches queue or topic names against exact names, prefixes and general wildcard patterns. */
 class NameMatcher {
   readonly hasAll: boolean;
+  readonly hasAny: boolean;
   readonly #exact = new Set<string>();
   readonly #prefixes: string[] = [];
   readonly #wildcards: (readonly string[])[] = [];
@@ -85,6 +98,7 @@ class NameMatcher {
 
   constructor(patterns: readonly string[]) {
     this.hasAll = patterns.some((pattern) => /^\*+$/.test(pattern));
+    this.hasAny = patterns.length > 0;
     for (const pattern of patterns) {
       const parts = pattern.split("*");
       const [first = ""] = parts;

@@ -399,6 +399,7 @@ export interface NodeStatus extends NodeInfo {
   readonly peerAddress: string;
   readonly appliedIndex: number;
   readonly healthy: boolean;
+  readonly drained: boolean;
   /** The node's non-fatal problems, such as `disk.full`. Empty if it reports none. */
   readonly conditions: readonly string[];
 }
@@ -428,7 +429,14 @@ export interface ClusterStatus {
   readonly groups: readonly GroupStatus[];
   /** Set if the caller has the right `inspect` and no right to change anything. */
   readonly inspectsOnly?: true | undefined;
+  /** Absent if the caller may do everything. */
+  readonly keyScope?: KeyScope | undefined;
 }
+
+/** A summary of an access key's rights. `KeyScope` in cluster.proto describes the fields. */
+export type KeyScope = Readonly<
+  Record<"seesQueues" | "seesAllQueues" | "inspects" | "manages", boolean>
+>;
 
 /** The queue, message and cluster operations that the APIs call. */
 export interface Broker extends FindApi, InspectApi, JobApi, PublishApi, SamplesApi, TopicApi {

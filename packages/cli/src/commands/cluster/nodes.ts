@@ -70,7 +70,7 @@ export function renderNodes(nodes: readonly ClusterMember[]): string {
   ] as const;
   const rows = nodes.map((node) => [
     String(node.id),
-    node.drained ? `${formatRole(node)}, drained` : formatRole(node),
+    formatRole(node),
     node.healthy ? "yes" : "NO",
     formatCount(node.behind),
     ...(hasZones ? [node.zone] : []),

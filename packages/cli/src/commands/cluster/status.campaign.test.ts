@@ -24,6 +24,13 @@ test("cluster status prints a table on a terminal", async () => {
   );
 });
 
+test("cluster status marks a drained node", async () => {
+  const t = setUp();
+  t.spy.stubStatus([{ ...NODE, drained: true }], { leader: 2 });
+  expect((await t.run("cluster", "status")).out).toContain("follower, drained");
+  expect((await t.run("cluster", "status", "--json")).out).toMatch(/"drained": ?true/);
+});
+
 test("cluster status prints JSON when its output is redirected", async () => {
   const t = setUp({ outIsTerminal: false }, { nodes: 3 });
   const status = await (await t.client()).clusterStatus();

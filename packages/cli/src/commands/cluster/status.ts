@@ -82,14 +82,15 @@ function statusToJson(status: ClusterStatus): Record<string, unknown> {
     term,
     pausedQueues,
     failuresTolerated,
-    nodes: nodes.map(({ id, role, clientUrl, peerAddress, appliedIndex, healthy, conditions }) => ({
-      id,
-      role,
-      clientUrl,
-      peerAddress,
-      appliedIndex,
-      healthy,
-      conditions,
+    nodes: nodes.map((node) => ({
+      id: node.id,
+      role: node.role,
+      clientUrl: node.clientUrl,
+      peerAddress: node.peerAddress,
+      appliedIndex: node.appliedIndex,
+      healthy: node.healthy,
+      drained: node.drained,
+      conditions: node.conditions,
     })),
     groups: groups?.map(groupToJson),
   };

@@ -380,6 +380,7 @@ export function toStatusResponse(
     level,
     identity: status.identity,
     inspectsOnly: status.inspectsOnly,
+    keyScope: status.keyScope,
     lastBackup: lastBackup && { ...lastBackup, madeAtMs: BigInt(lastBackup.madeAtMs) },
     pausedQueues: [...pausedQueues],
     failuresTolerated: status.failuresTolerated,

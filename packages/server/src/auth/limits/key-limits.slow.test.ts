@@ -146,6 +146,7 @@ test("concurrent CreateQueue calls cannot exceed a key's quota", async () => {
     hasRight: () => true,
     hasClusterWideRight: () => true,
     inspectsOnly: () => false,
+    scopeOf: () => undefined,
     isRateLimited: () => false,
     creditLeases: () => undefined,
     admitMoveTask: () => Promise.resolve(undefined),

@@ -1,7 +1,7 @@
 /** Implements `clusterStatus` from what this node knows, so that it also works while the cluster has no leader. */
 
 import type { NodeEngine } from "@kqueuey/replica";
-import { METADATA_GROUP } from "@kqueuey/replica";
+import { DRAINED, METADATA_GROUP } from "@kqueuey/replica";
 import type { Host } from "../../host/host-port.ts";
 import { parseNodeInfo } from "../../host/node-info.ts";
 import type { ClusterStatus } from "../broker.ts";
@@ -43,6 +43,7 @@ export function readClusterStatus(
       peerAddress: addresses.get(report.id) ?? "",
       appliedIndex: report.applied,
       healthy: report.healthy,
+      drained: deps.settings.get(DRAINED + report.id) !== undefined,
       conditions: report.conditions ?? [],
       ...parseNodeInfo(report.nodeInfo),
       zone: zoneOf(deps.settings, report.id),

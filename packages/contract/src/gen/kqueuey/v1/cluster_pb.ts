@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/cluster.proto.
  */
 export const file_kqueuey_v1_cluster: GenFile = /*@__PURE__*/
-  fileDesc("ChhrcXVldWV5L3YxL2NsdXN0ZXIucHJvdG8SCmtxdWV1ZXkudjEiDwoNU3RhdHVzUmVxdWVzdCKQAwoOU3RhdHVzUmVzcG9uc2USEgoKY2x1c3Rlcl9pZBgBIAEoCRITCgZsZWFkZXIYAiABKA1IAIgBARIMCgR0ZXJtGAMgASgEEiUKBW5vZGVzGAQgAygLMhYua3F1ZXVleS52MS5Ob2RlU3RhdHVzEhUKDXBhdXNlZF9xdWV1ZXMYBSADKAkSDQoFbGV2ZWwYBiABKA0SLAoLbGFzdF9iYWNrdXAYByABKAsyEi5rcXVldWV5LnYxLkJhY2t1cEgBiAEBEhUKCGlkZW50aXR5GAggASgJSAKIAQESHwoSZmFpbHVyZXNfdG9sZXJhdGVkGAkgASgNSAOIAQESJwoGZ3JvdXBzGAogAygLMhcua3F1ZXVleS52MS5Hcm91cFN0YXR1cxIaCg1pbnNwZWN0c19vbmx5GAsgASgISASIAQFCCQoHX2xlYWRlckIOCgxfbGFzdF9iYWNrdXBCCwoJX2lkZW50aXR5QhUKE19mYWlsdXJlc190b2xlcmF0ZWRCEAoOX2luc3BlY3RzX29ubHki2gEKC0dyb3VwU3RhdHVzEgoKAmlkGAEgASgNEhMKBmxlYWRlchgCIAEoDUgAiAEBEhAKCHJlcGxpY2FzGAMgAygNEg0KBXJlYWR5GAQgAygNEg8KB2pvaW5pbmcYBSADKA0SDwoHbGVhdmluZxgGIAMoDRIXCg9yZXBsaWNhc193YW50ZWQYByABKA0SEgoKaGFzX3F1b3J1bRgIIAEoCBIaChJmYWlsdXJlc190b2xlcmF0ZWQYCSABKA0SEwoLaXNfZm91bmRpbmcYCiABKAhCCQoHX2xlYWRlciIrCgZCYWNrdXASDQoFcGxhY2UYASABKAkSEgoKbWFkZV9hdF9tcxgCIAEoBCLFAgoKTm9kZVN0YXR1cxIKCgJpZBgBIAEoDRIMCgRyb2xlGAIgASgJEhIKCmNsaWVudF91cmwYAyABKAkSFAoMcGVlcl9hZGRyZXNzGAQgASgJEhUKDWFwcGxpZWRfaW5kZXgYBSABKAQSDwoHaGVhbHRoeRgGIAEoCBISCgpjb25kaXRpb25zGAcgAygJEg8KB3ZlcnNpb24YCCABKAkSHAoPZGlza19mcmVlX2J5dGVzGAkgASgESACIAQESFwoKZGlza19ieXRlcxgKIAEoBEgBiAEBEiMKFmNlcnRpZmljYXRlX2VuZHNfYXRfbXMYCyABKARIAogBARIMCgR6b25lGAwgASgJQhIKEF9kaXNrX2ZyZWVfYnl0ZXNCDQoLX2Rpc2tfYnl0ZXNCGQoXX2NlcnRpZmljYXRlX2VuZHNfYXRfbXMymQEKDkNsdXN0ZXJTZXJ2aWNlEj8KBlN0YXR1cxIZLmtxdWV1ZXkudjEuU3RhdHVzUmVxdWVzdBoaLmtxdWV1ZXkudjEuU3RhdHVzUmVzcG9uc2USRgoLV2F0Y2hTdGF0dXMSGS5rcXVldWV5LnYxLlN0YXR1c1JlcXVlc3QaGi5rcXVldWV5LnYxLlN0YXR1c1Jlc3BvbnNlMAFCFloUa3F1ZXVleS92MTtrcXVldWV5djFiBnByb3RvMw");
+  fileDesc("ChhrcXVldWV5L3YxL2NsdXN0ZXIucHJvdG8SCmtxdWV1ZXkudjEiDwoNU3RhdHVzUmVxdWVzdCLMAwoOU3RhdHVzUmVzcG9uc2USEgoKY2x1c3Rlcl9pZBgBIAEoCRITCgZsZWFkZXIYAiABKA1IAIgBARIMCgR0ZXJtGAMgASgEEiUKBW5vZGVzGAQgAygLMhYua3F1ZXVleS52MS5Ob2RlU3RhdHVzEhUKDXBhdXNlZF9xdWV1ZXMYBSADKAkSDQoFbGV2ZWwYBiABKA0SLAoLbGFzdF9iYWNrdXAYByABKAsyEi5rcXVldWV5LnYxLkJhY2t1cEgBiAEBEhUKCGlkZW50aXR5GAggASgJSAKIAQESHwoSZmFpbHVyZXNfdG9sZXJhdGVkGAkgASgNSAOIAQESJwoGZ3JvdXBzGAogAygLMhcua3F1ZXVleS52MS5Hcm91cFN0YXR1cxIaCg1pbnNwZWN0c19vbmx5GAsgASgISASIAQESLAoJa2V5X3Njb3BlGAwgASgLMhQua3F1ZXVleS52MS5LZXlTY29wZUgFiAEBQgkKB19sZWFkZXJCDgoMX2xhc3RfYmFja3VwQgsKCV9pZGVudGl0eUIVChNfZmFpbHVyZXNfdG9sZXJhdGVkQhAKDl9pbnNwZWN0c19vbmx5QgwKCl9rZXlfc2NvcGUiWwoIS2V5U2NvcGUSEwoLc2Vlc19xdWV1ZXMYASABKAgSFwoPc2Vlc19hbGxfcXVldWVzGAIgASgIEhAKCGluc3BlY3RzGAMgASgIEg8KB21hbmFnZXMYBCABKAgi2gEKC0dyb3VwU3RhdHVzEgoKAmlkGAEgASgNEhMKBmxlYWRlchgCIAEoDUgAiAEBEhAKCHJlcGxpY2FzGAMgAygNEg0KBXJlYWR5GAQgAygNEg8KB2pvaW5pbmcYBSADKA0SDwoHbGVhdmluZxgGIAMoDRIXCg9yZXBsaWNhc193YW50ZWQYByABKA0SEgoKaGFzX3F1b3J1bRgIIAEoCBIaChJmYWlsdXJlc190b2xlcmF0ZWQYCSABKA0SEwoLaXNfZm91bmRpbmcYCiABKAhCCQoHX2xlYWRlciIrCgZCYWNrdXASDQoFcGxhY2UYASABKAkSEgoKbWFkZV9hdF9tcxgCIAEoBCLWAgoKTm9kZVN0YXR1cxIKCgJpZBgBIAEoDRIMCgRyb2xlGAIgASgJEhIKCmNsaWVudF91cmwYAyABKAkSFAoMcGVlcl9hZGRyZXNzGAQgASgJEhUKDWFwcGxpZWRfaW5kZXgYBSABKAQSDwoHaGVhbHRoeRgGIAEoCBISCgpjb25kaXRpb25zGAcgAygJEg8KB3ZlcnNpb24YCCABKAkSHAoPZGlza19mcmVlX2J5dGVzGAkgASgESACIAQESFwoKZGlza19ieXRlcxgKIAEoBEgBiAEBEiMKFmNlcnRpZmljYXRlX2VuZHNfYXRfbXMYCyABKARIAogBARIMCgR6b25lGAwgASgJEg8KB2RyYWluZWQYDSABKAhCEgoQX2Rpc2tfZnJlZV9ieXRlc0INCgtfZGlza19ieXRlc0IZChdfY2VydGlmaWNhdGVfZW5kc19hdF9tczKZAQoOQ2x1c3RlclNlcnZpY2USPwoGU3RhdHVzEhkua3F1ZXVleS52MS5TdGF0dXNSZXF1ZXN0Ghoua3F1ZXVleS52MS5TdGF0dXNSZXNwb25zZRJGCgtXYXRjaFN0YXR1cxIZLmtxdWV1ZXkudjEuU3RhdHVzUmVxdWVzdBoaLmtxdWV1ZXkudjEuU3RhdHVzUmVzcG9uc2UwAUIWWhRrcXVldWV5L3YxO2txdWV1ZXl2MWIGcHJvdG8z");
 
 /**
  * @generated from message kqueuey.v1.StatusRequest
@@ -75,6 +75,11 @@ export type StatusResponse = Message<"kqueuey.v1.StatusResponse"> & {
    * True if the caller's key has the right `inspect` and no right to change anything. Policies are not considered.
    */
   inspectsOnly?: boolean | undefined;
+
+  /**
+   * Absent if the caller may do everything.
+   */
+  keyScope?: KeyScope | undefined;
 };
 
 /**
@@ -83,6 +88,40 @@ export type StatusResponse = Message<"kqueuey.v1.StatusResponse"> & {
  */
 export const StatusResponseSchema: GenMessage<StatusResponse> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_cluster, 1);
+
+/**
+ * A summary of the rights of an access key. The policy of a queue or topic may grant or deny more.
+ *
+ * @generated from message kqueuey.v1.KeyScope
+ */
+export type KeyScope = Message<"kqueuey.v1.KeyScope"> & {
+  /**
+   * The key has a right on at least one queue.
+   */
+  seesQueues: boolean;
+
+  /**
+   * The key has a right that covers every queue.
+   */
+  seesAllQueues: boolean;
+
+  /**
+   * The key may read the messages and workers of at least one queue.
+   */
+  inspects: boolean;
+
+  /**
+   * The key may create and manage at least one queue.
+   */
+  manages: boolean;
+};
+
+/**
+ * Describes the message kqueuey.v1.KeyScope.
+ * Use `create(KeyScopeSchema)` to create a new message.
+ */
+export const KeyScopeSchema: GenMessage<KeyScope> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_cluster, 2);
 
 /**
  * One Raft group. The lists hold node ids in ascending order.
@@ -143,7 +182,7 @@ export type GroupStatus = Message<"kqueuey.v1.GroupStatus"> & {
  * Use `create(GroupStatusSchema)` to create a new message.
  */
 export const GroupStatusSchema: GenMessage<GroupStatus> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_cluster, 2);
+  messageDesc(file_kqueuey_v1_cluster, 3);
 
 /**
  * @generated from message kqueuey.v1.Backup
@@ -165,7 +204,7 @@ export type Backup = Message<"kqueuey.v1.Backup"> & {
  * Use `create(BackupSchema)` to create a new message.
  */
 export const BackupSchema: GenMessage<Backup> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_cluster, 3);
+  messageDesc(file_kqueuey_v1_cluster, 4);
 
 /**
  * @generated from message kqueuey.v1.NodeStatus
@@ -212,6 +251,11 @@ export type NodeStatus = Message<"kqueuey.v1.NodeStatus"> & {
    * The node's failure domain: a machine, a rack or a data centre.
    */
   zone: string;
+
+  /**
+   * True if an operator has drained the node, so that clients are routed to the others.
+   */
+  drained: boolean;
 };
 
 /**
@@ -219,7 +263,7 @@ export type NodeStatus = Message<"kqueuey.v1.NodeStatus"> & {
  * Use `create(NodeStatusSchema)` to create a new message.
  */
 export const NodeStatusSchema: GenMessage<NodeStatus> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_cluster, 4);
+  messageDesc(file_kqueuey_v1_cluster, 5);
 
 /**
  * Reports the state of the cluster.
