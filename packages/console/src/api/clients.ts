@@ -12,18 +12,24 @@ import {
 } from "@kqueuey/contract";
 import { createStore, type Store } from "../store.ts";
 import { createAccessKeyStore } from "./access-key.ts";
+import { trackChanges } from "./changes.ts";
 import { problemOf } from "./problem.ts";
 
 /** Whether the node is reachable and whether it requires sign-in. */
 export type ConnectionState = "unknown" | "open" | "wants-key" | "unreachable";
+
+/** Why a node rejects an access key. */
+export type KeyRejection = "expired" | "invalid";
 
 /** The access key that the user signed in with. */
 export const accessKey: Store<AccessKey | undefined> = createAccessKeyStore();
 /** The state of the connection to the node, updated by every call. */
 export const connectionState: Store<ConnectionState> = createStore<ConnectionState>("unknown");
 
-/** Whether the node rejected the last access key because it has expired. */
-export const hasKeyExpired: Store<boolean> = createStore(false);
+/** Why the node no longer accepts the key that the user was signed in with. */
+export const keyRejection: Store<KeyRejection | undefined> = createStore<KeyRejection | undefined>(
+  undefined,
+);
 
 const TIMEOUT_MS = 15_000;
 /** Call options for streams, which have no deadline. */
@@ -34,16 +40,16 @@ const authenticate: Interceptor = (next) => async (request) => {
   if (key !== undefined) request.header.set("authorization", authorizationOf(key));
   try {
     const response = await next(request);
-    connectionState.set("open");
+    recordConnection("open");
     return response;
   } catch (error) {
     const isKeyRejected = key !== undefined && problemOf(error).kind === "sign-in";
     // The RPC library drops the reason why a stream was refused, so a unary call asks for it.
     if (isKeyRejected && request.stream) await clusterApi.status({}).catch(() => undefined);
     if (!request.signal.aborted) recordFailure(error);
-    // A key that was revoked or mistyped must not stay in the browser's storage.
+    // A key that was revoked must not stay in the browser's storage.
     if (isKeyRejected && key === accessKey.get()) {
-      hasKeyExpired.set(/ expired at |\(expired\)/.test(ConnectError.from(error).rawMessage));
+      keyRejection.set(rejectionOf(error));
       accessKey.set(undefined);
     }
     throw error;
@@ -52,17 +58,39 @@ const authenticate: Interceptor = (next) => async (request) => {
 
 function recordFailure(error: unknown): void {
   const { kind } = problemOf(error);
-  if (kind === "sign-in") connectionState.set("wants-key");
-  else connectionState.set(kind === "unreachable" ? "unreachable" : "open");
+  if (kind === "sign-in") recordConnection("wants-key");
+  else recordConnection(kind === "unreachable" ? "unreachable" : "open");
 }
 
-const transport = createConnectTransport({
-  baseUrl: globalThis.location?.origin ?? "",
-  defaultTimeoutMs: TIMEOUT_MS,
-  interceptors: [authenticate],
-  // Omitting credentials stops the browser from showing its own password dialog on a 401.
-  fetch: (input, init) => fetch(input, { ...init, credentials: "omit", cache: "no-store" }),
-});
+/** Records what a call has shown about the connection. Only `signIn` ends the state "wants-key". */
+export function recordConnection(state: ConnectionState): void {
+  if (connectionState.get() !== "wants-key") connectionState.set(state);
+}
+
+/** Keeps `key` for all later calls, once the node has accepted it. Otherwise rejects with the error of the call. */
+export async function signIn(key: AccessKey): Promise<void> {
+  keyRejection.set(undefined);
+  await clusterApi.status({}, { headers: { authorization: authorizationOf(key) } });
+  accessKey.set(key);
+  connectionState.set("open");
+}
+
+/** Returns why the node has rejected an access key, given its error. */
+export function rejectionOf(error: unknown): KeyRejection {
+  return / expired at |\(expired\)/.test(ConnectError.from(error).rawMessage)
+    ? "expired"
+    : "invalid";
+}
+
+const transport = trackChanges(
+  createConnectTransport({
+    baseUrl: globalThis.location?.origin ?? "",
+    defaultTimeoutMs: TIMEOUT_MS,
+    interceptors: [authenticate],
+    // Omitting credentials stops the browser from showing its own password dialog on a 401.
+    fetch: (input, init) => fetch(input, { ...init, credentials: "omit", cache: "no-store" }),
+  }),
+);
 
 /** The client for queue and message operations. */
 export const queueApi = createClient(QueueService, transport);

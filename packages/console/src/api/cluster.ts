@@ -7,6 +7,7 @@ import { type Live, useStream } from "./live.ts";
 const NOT_LOADED: Live<StatusResponse> = {
   value: undefined,
   problem: undefined,
+  isStale: false,
   refresh: () => undefined,
 };
 

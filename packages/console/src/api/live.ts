@@ -1,8 +1,10 @@
 /** React hooks that keep cluster data up to date, by polling or streaming, while the page is visible. */
+import { Code, ConnectError } from "@connectrpc/connect";
 import { useCallback, useEffect, useRef, useState } from "react";
-import { connectionState } from "./clients.ts";
+import { connectionState, recordConnection } from "./clients.ts";
 import { type Problem, problemOf } from "./problem.ts";
 import { type RepeatHandle, repeat } from "./repeat.ts";
+import { type Staleness, useReportStaleness } from "./staleness.ts";
 
 /** Data that refreshes itself. */
 export interface Live<T> {
@@ -10,30 +12,48 @@ export interface Live<T> {
   readonly value: T | undefined;
   /** The error of the last call, if it failed. */
   readonly problem: Problem | undefined;
+  /** Whether `value` may be out of date. A page must not derive a verdict from a stale value. */
+  readonly isStale: boolean;
   /** Refreshes immediately, for example after a change. */
   readonly refresh: () => void;
 }
 
-/** The default polling interval, and the delay before a failed call is retried. */
+/** The default polling interval, and the longest delay before a call is retried after a temporary error. */
 export const REFRESH_MS = 2_000;
 /** A node sends an update at least every ten seconds, so a longer silence means that the node is unreachable. */
 const STREAM_TIMEOUT_MS = 15_000;
 
 type Emit<T> = (value: T) => void;
 
+interface RefreshOptions {
+  readonly everyMs: number;
+  readonly isStream: boolean;
+  readonly hasFigures: boolean;
+}
+
+interface LiveState<T> {
+  readonly value?: T | undefined;
+  readonly problem?: Problem | undefined;
+  readonly staleness?: Staleness | undefined;
+}
+
 /** When any stream of this page last received a response. */
 let lastResponseMs = Number.NEGATIVE_INFINITY;
 
-/** Polls `load`. A new `load` function restarts polling at once, so callers must memoise it with `useCallback`. */
+/**
+ * Polls `load`. A new `load` function restarts polling at once, so callers must memoise it with `useCallback`. A stale
+ * value marks the whole page as stale, unless `hasFigures` is false because the caller never shows a stale value.
+ */
 export function usePolling<T>(
   load: (signal: AbortSignal) => Promise<T>,
   everyMs: number = REFRESH_MS,
+  { hasFigures = true } = {},
 ): Live<T> {
   const follow = useCallback(
     async (signal: AbortSignal, emit: Emit<T>) => emit(await load(signal)),
     [load],
   );
-  return useRefreshing(follow, everyMs, false);
+  return useRefreshing(follow, { everyMs, isStream: false, hasFigures });
 }
 
 /** Subscribes to the server stream that `watch` opens and maps each response with `read`. Both must be memoised. */
@@ -46,10 +66,10 @@ export function useStream<T, Item>(
       consumeStream(watch, async (response) => emit(await read(response, signal)), signal),
     [watch, read],
   );
-  return useRefreshing(follow, REFRESH_MS, true);
+  return useRefreshing(follow, { everyMs: REFRESH_MS, isStream: true, hasFigures: true });
 }
 
-/** Passes each response of a stream to `read`, until `signal` is aborted or the stream times out. */
+/** Passes each response of a stream to `read`. Rejects when the stream ends, times out or is aborted by `signal`. */
 export async function consumeStream<Item>(
   watch: (signal: AbortSignal) => AsyncIterable<Item>,
   read: (response: Item) => Promise<void>,
@@ -59,8 +79,8 @@ export async function consumeStream<Item>(
   const onTimeout = (): void => {
     // The RPC interceptor ignores aborted calls, so the connection state is set here. The node counts as unreachable
     // only if all streams are silent: without a leader, a node sends no statistics but still sends its status.
-    if (performance.now() - lastResponseMs >= STREAM_TIMEOUT_MS) connectionState.set("unreachable");
-    ending.abort();
+    if (performance.now() - lastResponseMs >= STREAM_TIMEOUT_MS) recordConnection("unreachable");
+    ending.abort(new ConnectError("the stream is silent", Code.DeadlineExceeded));
   };
   let timer = setTimeout(onTimeout, STREAM_TIMEOUT_MS);
   try {
@@ -71,6 +91,7 @@ export async function consumeStream<Item>(
       await read(response);
       timer = setTimeout(onTimeout, STREAM_TIMEOUT_MS);
     }
+    throw new ConnectError("the node is stopping", Code.Unavailable);
   } finally {
     clearTimeout(timer);
     // Close the stream even if `read` threw: a browser allows only six connections per node.
@@ -85,30 +106,39 @@ export function valueAfterError<T>({ kind }: Problem, value: T | undefined): T |
 
 function useRefreshing<T>(
   follow: (signal: AbortSignal, emit: Emit<T>) => Promise<void>,
-  everyMs: number,
-  isStream: boolean,
+  { everyMs, isStream, hasFigures }: RefreshOptions,
 ): Live<T> {
-  const [state, setState] = useState<Omit<Live<T>, "refresh">>({
-    value: undefined,
-    problem: undefined,
-  });
+  const [{ value, problem, staleness }, setState] = useState<LiveState<T>>({});
+  const receivedAtMs = useRef(0);
   const repetition = useRef<RepeatHandle>(undefined);
   useEffect(() => {
-    const once = async (signal: AbortSignal): Promise<void> => {
+    const markStale = (why?: Problem): void =>
+      setState((last) => {
+        const kept = why === undefined ? last.value : valueAfterError(why, last.value);
+        const stale = { receivedAtMs: receivedAtMs.current, problem: why };
+        return { value: kept, problem: why, staleness: kept === undefined ? undefined : stale };
+      });
+    const once = async (signal: AbortSignal): Promise<number | undefined> => {
       try {
-        await follow(signal, (value) => {
-          if (!signal.aborted) setState({ value, problem: undefined });
+        await follow(signal, (next) => {
+          if (signal.aborted) return;
+          receivedAtMs.current = Date.now();
+          setState({ value: next });
         });
       } catch (error) {
-        const problem = problemOf(error);
-        if (!signal.aborted)
-          setState(({ value }) => ({ value: valueAfterError(problem, value), problem }));
+        if (!signal.aborted) {
+          const why = problemOf(error);
+          markStale(why);
+          if (why.kind === "unreachable" || why.kind === "retry") return REFRESH_MS;
+        } else if (document.hidden) markStale();
       }
+      return undefined;
     };
     const running = repeat(once, { everyMs, isStream });
     repetition.current = running;
     return () => running.stop();
   }, [follow, everyMs, isStream]);
+  useReportStaleness(hasFigures ? staleness : undefined);
   const refresh = useCallback(() => repetition.current?.now(), []);
-  return { ...state, refresh };
+  return { value, problem, isStale: staleness !== undefined, refresh };
 }

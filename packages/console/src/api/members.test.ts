@@ -1,6 +1,7 @@
 /** Tests how the console reports the results of membership requests. */
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { changeMember, listMembers, planRemoval } from "./members.ts";
+import { problemOf } from "./problem.ts";
 
 beforeEach(() => void vi.useFakeTimers());
 afterEach(() => {
@@ -8,7 +9,7 @@ afterEach(() => {
   vi.unstubAllGlobals();
 });
 
-/** Runs a call against a node that is not the leader, and returns its result or error. */
+/** Runs a call against a node that is not the leader, and returns its result or problem. */
 async function outcomeOf(call: () => Promise<unknown>, respond: () => Response) {
   const status = {
     leader: 2,
@@ -18,7 +19,7 @@ async function outcomeOf(call: () => Promise<unknown>, respond: () => Response) 
   vi.stubGlobal("fetch", async (url: URL) =>
     url.pathname.endsWith("/Status") ? Response.json(status) : respond(),
   );
-  const outcome = call().catch((error: unknown) => error);
+  const outcome = call().catch(problemOf);
   await vi.advanceTimersByTimeAsync(60_000);
   return outcome;
 }
@@ -30,14 +31,14 @@ test("a rejected membership request reports the reason", async () => {
   const transfer = () => changeMember({ action: "transfer", node: 2 });
   expect(await outcomeOf(transfer, unavailable("node 2 did not become leader"))).toMatchObject({
     message: "Node 2 did not become leader.",
-    isOutcomeUnknown: false,
+    kind: "retry",
   });
 });
 
 test("a membership request is retried during an election", async () => {
   const responses = [unavailable("the cluster has no leader")()];
   const drain = () => changeMember({ action: "drain", node: 2, undo: false });
-  expect(await outcomeOf(drain, () => responses.pop() ?? Response.json({}))).toBeUndefined();
+  expect(await outcomeOf(drain, () => responses.pop() ?? Response.json({}))).toBe("done");
 });
 
 test("a membership request whose responses are lost has an unknown outcome", async () => {
@@ -45,8 +46,8 @@ test("a membership request whose responses are lost has an unknown outcome", asy
     throw new TypeError("Failed to fetch");
   };
   const remove = () => changeMember({ action: "remove", node: 2 });
-  expect(await outcomeOf(remove, lose)).toMatchObject({ isOutcomeUnknown: true });
-  expect(await outcomeOf(() => planRemoval(2), lose)).toMatchObject({ isOutcomeUnknown: false });
+  expect(await outcomeOf(remove, lose)).toMatchObject({ kind: "unknown-outcome" });
+  expect(await outcomeOf(() => planRemoval(2), lose)).toMatchObject({ kind: "retry" });
 });
 
 test("the list is unavailable, and not rejected, while the cluster has no leader", async () => {

@@ -6,9 +6,10 @@ import {
   type PlacementPlan,
   type RemovalPlan,
 } from "@kqueuey/client/admin";
-import { authorizationOf, KQueueyError } from "@kqueuey/contract";
+import { authorizationOf, hasReason, KQueueyError } from "@kqueuey/contract";
 import { sentence } from "../text/format.ts";
-import { accessKey } from "./clients.ts";
+import { accessKey, connectionState } from "./clients.ts";
+import { UnknownOutcomeError } from "./problem.ts";
 
 export type { RemovalPlan };
 
@@ -59,41 +60,40 @@ export function getPlan(signal: AbortSignal): Promise<PlacementPlan> {
   return admin().getPlan({ signal, timeoutMs: LIST_TIMEOUT_MS });
 }
 
-/** A membership request failed, or its outcome is unknown. */
-export class MemberRequestError extends Error {
-  /** Whether the request may have taken effect despite the error. */
-  readonly isOutcomeUnknown: boolean;
-
-  constructor(message: string, isOutcomeUnknown: boolean) {
-    super(sentence(message));
-    this.isOutcomeUnknown = isOutcomeUnknown;
+/** Sends a change request. Returns "pending" if the cluster is still carrying it out in the background. */
+export async function changeMember(request: MemberRequest): Promise<"done" | "pending"> {
+  // A node that was removed never responds again, so retrying there would only keep the user waiting.
+  const unreachable = new AbortController();
+  const unsubscribe = connectionState.subscribe(() => {
+    if (connectionState.get() === "unreachable") unreachable.abort();
+  });
+  try {
+    await sendChange(request, unreachable.signal);
+    return "done";
+  } catch (thrown) {
+    const error = KQueueyError.from(thrown);
+    if (hasReason(error, "removal-pending")) return "pending";
+    const isUnknown = unreachable.signal.aborted || error.details["mayHaveHappened"] === true;
+    throw isUnknown ? new UnknownOutcomeError(error) : error;
+  } finally {
+    unsubscribe();
   }
-}
-
-/** Sends a change request. Throws a `MemberRequestError` if it failed or its outcome is unknown. */
-export async function changeMember(request: MemberRequest): Promise<void> {
-  await sendChange(request).catch(rethrow);
 }
 
 /** Performs a dry run of a removal. Throws with the reason if the node cannot be removed. */
 export function planRemoval(node: number): Promise<RemovalPlan> {
-  return admin().removeMember(node, { dryRun: true }).catch(rethrow);
+  return admin().removeMember(node, { dryRun: true });
 }
 
-function sendChange(request: MemberRequest): Promise<unknown> {
+function sendChange(request: MemberRequest, signal: AbortSignal): Promise<unknown> {
   switch (request.action) {
     case "transfer":
-      return admin().transferLeadership(request.node);
+      return admin().transferLeadership(request.node, { signal });
     case "remove":
-      return admin().removeMember(request.node);
+      return admin().removeMember(request.node, { signal });
     case "drain":
-      return admin().drainMember(request.node, { undo: request.undo });
+      return admin().drainMember(request.node, { undo: request.undo, signal });
   }
-}
-
-function rethrow(error: unknown): never {
-  const { message, details } = KQueueyError.from(error);
-  throw new MemberRequestError(message, details["mayHaveHappened"] === true);
 }
 
 /** Creates a client for one call, because the access key and the cluster behind this address can both change. */

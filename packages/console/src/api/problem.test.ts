@@ -2,7 +2,7 @@
 import { Code, ConnectError } from "@connectrpc/connect";
 import { ErrorDetailSchema, errorToDetail, KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";
-import { errorToastOf } from "./problem.ts";
+import { errorToastOf, mayHaveTakenEffect } from "./problem.ts";
 
 function rpcError(code: "OUTCOME_UNKNOWN" | "TASK_NOT_FOUND"): ConnectError {
   const value = errorToDetail(new KQueueyError(code, "no such task"));
@@ -10,15 +10,14 @@ function rpcError(code: "OUTCOME_UNKNOWN" | "TASK_NOT_FOUND"): ConnectError {
   return new ConnectError("", Code.Unavailable, undefined, known);
 }
 
-test("an operation is reported as rejected only if it certainly had no effect", () => {
-  const titleOf = (error: unknown): string => errorToastOf(error, "Refused").title;
-  const unknown = "The outcome is unknown";
+test("a change counts as rejected only if it certainly had no effect", () => {
   expect(errorToastOf(rpcError("TASK_NOT_FOUND"), "Refused")).toMatchObject({
     title: "Refused",
     description: "No such task.",
   });
-  expect(titleOf(new ConnectError("", Code.PermissionDenied))).toBe("Refused");
-  expect(titleOf(rpcError("OUTCOME_UNKNOWN"))).toBe(unknown);
-  expect(titleOf(new ConnectError("", Code.DeadlineExceeded))).toBe(unknown);
-  expect(titleOf(new TypeError("Failed to fetch"))).toBe(unknown);
+  expect(mayHaveTakenEffect(rpcError("TASK_NOT_FOUND"))).toBe(false);
+  expect(mayHaveTakenEffect(new ConnectError("", Code.PermissionDenied))).toBe(false);
+  expect(mayHaveTakenEffect(rpcError("OUTCOME_UNKNOWN"))).toBe(true);
+  expect(mayHaveTakenEffect(new ConnectError("", Code.DeadlineExceeded))).toBe(true);
+  expect(mayHaveTakenEffect(new TypeError("Failed to fetch"))).toBe(true);
 });

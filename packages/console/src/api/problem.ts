@@ -1,6 +1,6 @@
 /** Classifies failed API calls by how the page should react, and gives each a message for the user. */
 import { Code, ConnectError } from "@connectrpc/connect";
-import { ErrorDetailSchema } from "@kqueuey/contract";
+import { ErrorDetailSchema, KQueueyError } from "@kqueuey/contract";
 import { sentence } from "../text/format.ts";
 
 /** The category of a failed call. */
@@ -19,6 +19,8 @@ export type ProblemKind =
   | "no-topic"
   /** The node's version does not support the call. */
   | "unsupported"
+  /** A change may or may not have taken effect. */
+  | "unknown-outcome"
   | "rejected";
 
 /** A failed call, ready for display. */
@@ -27,16 +29,28 @@ export interface Problem {
   readonly message: string;
 }
 
+const UNKNOWN_OUTCOME = "The outcome is unknown";
+const UNKNOWN_OUTCOME_ADVICE =
+  "No confirmation arrived, so the action may or may not have taken effect. Check before you repeat it.";
+
+/** The error of a change that may have taken effect nevertheless. */
+export class UnknownOutcomeError extends Error {
+  constructor(cause: unknown) {
+    super(`${UNKNOWN_OUTCOME}. ${UNKNOWN_OUTCOME_ADVICE}`, { cause });
+  }
+}
+
 /** Classifies the error of a call. */
 export function problemOf(error: unknown): Problem {
-  const known = ConnectError.from(error);
-  const [detail] = known.findDetails(ErrorDetailSchema);
+  if (error instanceof UnknownOutcomeError)
+    return { kind: "unknown-outcome", message: error.message };
+  const detail = detailOf(error);
   if (detail !== undefined) {
     return { kind: kindOf(detail.code, detail.retryable), message: sentence(detail.message) };
   }
   // Any other error comes from the browser, when the node or a proxy in front of it is unreachable.
   return (
-    PROBLEM_BY_RPC_CODE.get(known.code) ?? {
+    PROBLEM_BY_RPC_CODE.get(ConnectError.from(error).code) ?? {
       kind: "unreachable",
       message: "This node is unreachable.",
     }
@@ -52,7 +66,16 @@ export function isInvalidArgument(error: unknown): boolean {
 const UNKNOWN_OUTCOME_CODES: ReadonlySet<string> = new Set([
   "OUTCOME_UNKNOWN",
   "DEADLINE_EXCEEDED",
+  "INTERNAL",
 ]);
+
+/** Whether a change may have taken effect although its call failed with `error`. */
+export function mayHaveTakenEffect(error: unknown): boolean {
+  const detail = detailOf(error);
+  if (detail !== undefined) return UNKNOWN_OUTCOME_CODES.has(detail.code);
+  const { kind } = problemOf(error);
+  return kind === "unreachable" || kind === "retry";
+}
 
 /** The content of an error toast. */
 export interface ErrorToast {
@@ -65,20 +88,14 @@ export interface ErrorToast {
  * Builds the toast for a failed operation. The toast has `rejectedTitle` only if the operation certainly had no effect.
  */
 export function errorToastOf(error: unknown, rejectedTitle: string): ErrorToast {
-  const [detail] = ConnectError.from(error).findDetails(ErrorDetailSchema);
   const { kind, message } = problemOf(error);
-  const isLost = kind === "unreachable" || kind === "retry";
-  const isOutcomeUnknown = detail === undefined ? isLost : UNKNOWN_OUTCOME_CODES.has(detail.code);
-  return errorToast(isOutcomeUnknown, rejectedTitle, message);
+  return kind === "unknown-outcome"
+    ? errorToast(UNKNOWN_OUTCOME, UNKNOWN_OUTCOME_ADVICE)
+    : errorToast(rejectedTitle, message);
 }
 
-/** Builds an error toast. If the operation may have taken effect, the title says that the outcome is unknown. */
-export function errorToast(
-  isOutcomeUnknown: boolean,
-  rejectedTitle: string,
-  description: string,
-): ErrorToast {
-  const title = isOutcomeUnknown ? "The outcome is unknown" : rejectedTitle;
+/** Builds an error toast. */
+export function errorToast(title: string, description: string): ErrorToast {
   return { title, description, type: "rejected" };
 }
 
@@ -90,8 +107,21 @@ const PROBLEM_BY_RPC_CODE: ReadonlyMap<Code, Problem> = new Map([
     Code.Unimplemented,
     { kind: "unsupported", message: "This node's version does not support this call." },
   ],
+  [
+    Code.InvalidArgument,
+    { kind: "rejected", message: "The node rejected the request as invalid." },
+  ],
   [Code.DeadlineExceeded, { kind: "retry", message: "The request timed out." }],
 ]);
+
+/** Returns the error that the cluster or the admin client has reported, if any. */
+function detailOf(
+  error: unknown,
+): { code: string; message: string; retryable: boolean } | undefined {
+  return KQueueyError.is(error)
+    ? error
+    : ConnectError.from(error).findDetails(ErrorDetailSchema)[0];
+}
 
 function kindOf(code: string, retryable: boolean): ProblemKind {
   switch (code) {

@@ -19,9 +19,9 @@ export interface RepeatOptions {
   readonly page?: PageVisibility;
 }
 
-/** Starts repeating `call`, which must never reject. */
+/** Starts repeating `call`, which must never reject. It may resolve to a delay that replaces `everyMs` once. */
 export function repeat(
-  call: (signal: AbortSignal) => Promise<void>,
+  call: (signal: AbortSignal) => Promise<unknown>,
   { everyMs, isStream = false, page = document }: RepeatOptions,
 ): RepeatHandle {
   let stopped = false;
@@ -39,10 +39,11 @@ export function repeat(
     }
     if (page.hidden) return;
     running = new AbortController();
-    await call(running.signal);
+    const result = await call(running.signal);
     running = undefined;
     if (stopped) return;
-    timer = setTimeout(start, again ? 0 : everyMs);
+    const delayMs = typeof result === "number" ? result : everyMs;
+    timer = setTimeout(start, again ? 0 : delayMs);
     again = false;
   };
   const start = (): void => void run();

@@ -15,7 +15,7 @@ export function useHasTopics(): boolean {
 
 /** Polls for the first topic. Only the root component calls this. */
 export function useTopicProbe(): boolean {
-  return usePolling(probe, PROBE_EVERY_MS).value ?? false;
+  return usePolling(probe, PROBE_EVERY_MS, { hasFigures: false }).value ?? false;
 }
 
 async function probe(signal: AbortSignal): Promise<boolean> {

@@ -1,7 +1,7 @@
 /** The confirmation of a deletion, a purge or an unsubscription, with the same counts as on the command line. */
 import { describeRemoval, type Removal } from "@kqueuey/client/shared";
 import { type ReactNode, useCallback, useState } from "react";
-import { usePolling } from "../api/live.ts";
+import { REFRESH_MS, usePolling } from "../api/live.ts";
 import { readerOf } from "../api/reader.ts";
 import { Confirm } from "./confirm.tsx";
 import { ConfirmByName } from "./confirm-by-name.tsx";
@@ -29,7 +29,7 @@ export function ConfirmRemoval(props: ConfirmRemovalProps): ReactNode {
     (signal: AbortSignal) => describeRemoval(readerOf(signal), removal),
     [removal],
   );
-  const { value, problem } = usePolling(load);
+  const { value, problem } = usePolling(load, REFRESH_MS, { hasFigures: false });
   const effects =
     problem === undefined ? value : `What this deletes could not be counted. ${problem.message}`;
   const text = `${effects ?? "Counting …"} ${note}`;

@@ -2,19 +2,29 @@
  * Components that show health findings (problems with advice) and placeholders for empty, loading and failed content.
  */
 import type { ReactNode } from "react";
+import { useCluster } from "../api/cluster.ts";
 import type { Problem } from "../api/problem.ts";
+import { usePageStaleness } from "../api/staleness.ts";
 import type { Finding } from "../health/findings.ts";
 import { currentPath, pathOf } from "../routes.ts";
 import { useStore } from "../store.ts";
 import { Link } from "./link.tsx";
 
-/** Lists findings, each with its advice and a link to the page with details. */
+/**
+ * Lists findings, each with its advice and a link to the page with details. A finding is withdrawn while its evidence
+ * is stale. The evidence is the status for a finding about the cluster, and the page's figures for any other.
+ */
 export function Notices({ findings }: { readonly findings: readonly Finding[] }): ReactNode {
   const here = useStore(currentPath);
-  if (findings.length === 0) return null;
+  const isStatusStale = useCluster().isStale;
+  const isPageStale = usePageStaleness() !== undefined;
+  const current = findings.filter(
+    ({ route }) => !(route.page === "cluster" ? isStatusStale : isPageStale),
+  );
+  if (current.length === 0) return null;
   return (
     <ul className="notices" aria-label="What needs attention">
-      {findings.map(({ severity, title, facts, advice, route }) => (
+      {current.map(({ severity, title, facts, advice, route }) => (
         <li key={title} className={`notice notice--${severity}`}>
           <span className="notice__mark" aria-hidden="true" />
           <div>
@@ -42,6 +52,15 @@ export function Empty({ title, children }: EmptyProps): ReactNode {
       <p className="empty__title">{title}</p>
       {children}
     </div>
+  );
+}
+
+/** Takes the place of a list of queues if the access key may see none, because an empty list would be misleading. */
+export function NoVisibleQueues(): ReactNode {
+  return (
+    <Empty title="Your access key may not see any queue">
+      <p>Sign in with a key that has a right on queues, such as watch.</p>
+    </Empty>
   );
 }
 

@@ -4,6 +4,7 @@ import { ToggleGroup } from "@base-ui/react/toggle-group";
 import type { QueueStats } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
 import { formatBound, useOwnDeadLetters } from "../api/own-dead-letters.ts";
+import { usePageStaleness } from "../api/staleness.ts";
 import { failedPercentOf } from "../stats/failure-rate.ts";
 import { ALL_QUEUES } from "../stats/samples.ts";
 import { useSamples } from "../stats/stored-samples.ts";
@@ -48,6 +49,7 @@ interface StatsPanelProps {
 export function StatsPanel(props: StatsPanelProps): ReactNode {
   const { label, queue, stats, queueCount, createdAtMs = 0n } = props;
   const deadLettersOf = useOwnDeadLetters(stats === undefined ? [] : [stats]);
+  const isStale = usePageStaleness() !== undefined;
   const oldest =
     stats === undefined || stats.oldestMs === 0n ? "none" : duration(Number(stats.oldestMs));
   const { receivesWaiting = 0, failedPerSecond = 0, recentFailures = 0 } = stats ?? {};
@@ -67,7 +69,7 @@ export function StatsPanel(props: StatsPanelProps): ReactNode {
           </Stat>
         )}
         <Stat
-          name="Failure rate now"
+          name={isStale ? "Last failure rate" : "Failure rate now"}
           note={
             failedPerSecond > 0
               ? `${rate(failedPerSecond)} per second`

@@ -6,8 +6,8 @@ import {
   diagnoseBacklog,
   diagnoseQueue,
   escapeDisplayControls,
-  type GroupStatus,
   groupProblems,
+  hasLostAllQueues,
   type NodeStatus,
   ownerOfManagedQueue,
   type QueueDiagnosis,
@@ -50,6 +50,7 @@ export function clusterFindings(status: StatusResponse): readonly Finding[] {
     ...(outage === undefined ? [] : [outage]),
     ...unreachable.map((node) => unreachableFinding(node, status, spare)),
     ...nodes.flatMap(conditionFindings),
+    ...nodes.filter(({ drained }) => drained).map(drainFinding),
     ...groupFindings(status),
   ];
   return sorted(findings);
@@ -88,11 +89,12 @@ function canVote({ healthy, role }: NodeStatus): boolean {
 }
 
 /** Returns the reason why the cluster is unavailable, or undefined while it has a leader. */
-export function outageOf({ groups, leader, nodes }: StatusResponse): Finding | undefined {
+export function outageOf(status: StatusResponse): Finding | undefined {
+  const { groups, leader, nodes } = status;
   // A healthy leader rules out an outage, because a leader steps down when it loses its quorum. Counting nodes is less
   // reliable, because an unreachable node may be a learner.
   if (nodes.some(({ healthy, role }) => healthy && role === "leader")) return undefined;
-  if (groups.length > 1) return metadataOutageOf(groups[0]);
+  if (groups.length > 1) return metadataOutageOf(status);
   const voters = votersAmong(nodes);
   const able = voters.filter(canVote).length;
   const missing = quorumOf(voters.length) - able;
@@ -120,9 +122,12 @@ export function outageOf({ groups, leader, nodes }: StatusResponse): Finding | u
 }
 
 /** In a cluster with data groups, only some nodes vote in group 0, and the queues do not need its leader. */
-function metadataOutageOf(group: GroupStatus | undefined): Finding | undefined {
+function metadataOutageOf(status: StatusResponse): Finding | undefined {
+  const [group] = status.groups;
   if (group === undefined || (group.hasQuorum && group.leader !== undefined)) return undefined;
-  const effect = "Queues cannot be created or changed meanwhile.";
+  const effect = hasLostAllQueues(status)
+    ? "Nothing can be sent or received meanwhile."
+    : "Queues cannot be created or changed meanwhile.";
   return group.hasQuorum
     ? {
         severity: "warning",
@@ -151,6 +156,11 @@ function unreachableFinding({ id }: NodeStatus, status: StatusResponse, spare: n
     : "Restart the node: it catches up automatically.";
   const advice = spare < 0 ? next : `${others} ${next}`;
   return { severity: "warning", title: `Node ${id} is unreachable`, advice, route: CLUSTER };
+}
+
+function drainFinding({ id }: NodeStatus): Finding {
+  const advice = `Clients are routed to the other nodes until you run kqueuey cluster drain ${id} --undo.`;
+  return { severity: "warning", title: `Node ${id} is drained`, advice, route: CLUSTER };
 }
 
 function conditionFindings({ id, conditions }: NodeStatus): readonly Finding[] {

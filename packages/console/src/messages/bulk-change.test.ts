@@ -47,7 +47,7 @@ test("a bulk redrive ends at the first failed call and reports its error", async
   });
   expect(await redrive(["502", ...MANY])).toMatchObject({
     title: "The outcome is unknown",
-    description: "At least 2 of 21 dead letters redriven. This node is unreachable.",
+    description: expect.stringMatching(/^At least 2 of 21 dead letters redriven. No confirmation/),
   });
 });
 

@@ -1,5 +1,6 @@
 /** Sends the message of the send form, and deduplicates repeated submissions. */
 import { isFifoQueueName, RELAXED_LIMITS, toDelayFields } from "@kqueuey/contract";
+import { newRequestId } from "../api/changes.ts";
 import { queueApi } from "../api/clients.ts";
 import { optionalDurationIn, textIn } from "../components/form.tsx";
 import { sentence } from "../text/format.ts";
@@ -37,11 +38,6 @@ export function createSender(queue: string): SendForm {
       return { messageId: result.messageId, ...(result.duplicate && { duplicate: true }) };
     return { error: sentence(result?.error?.message ?? "the message was rejected") };
   };
-}
-
-/** Returns a random request id. */
-export function newRequestId(): string {
-  return `console-${crypto.getRandomValues(new Uint32Array(4)).join("-")}`;
 }
 
 /** Returns the message that the form describes, or an error message. */

@@ -1,9 +1,10 @@
 /**
- * Loads a queue's messages page by page. The list refreshes only on request, so that it does not change while the user
- * reads it.
+ * Loads a queue's messages page by page. The list reloads only on request and after the user's own changes, so that it
+ * does not change while the user reads it.
  */
 import type { HistoryCoverage, PeekedMessage } from "@kqueuey/contract";
 import { useCallback, useEffect, useRef, useState } from "react";
+import { changeCount } from "../api/changes.ts";
 import { inspectApi } from "../api/clients.ts";
 import { REFRESH_MS, valueAfterError } from "../api/live.ts";
 import { type Problem, problemOf } from "../api/problem.ts";
@@ -75,6 +76,7 @@ export function usePeek(
     return () => started.stop();
   }, [queue, state, fetchMessages]);
   const again = useCallback(() => loader.current?.again(), []);
+  useEffect(() => changeCount.subscribe(again), [again]);
   const more = useCallback(() => loader.current?.more(), []);
   return { ...result, again, more };
 }

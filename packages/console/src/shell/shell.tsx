@@ -4,6 +4,7 @@ import { ToggleGroup } from "@base-ui/react/toggle-group";
 import type { ReactNode } from "react";
 import { accessKey } from "../api/clients.ts";
 import { useCluster } from "../api/cluster.ts";
+import { usePageStaleness } from "../api/staleness.ts";
 import { useHasTopics } from "../api/topics.ts";
 import { Icon, type IconName } from "../components/icon.tsx";
 import { Link } from "../components/link.tsx";
@@ -12,6 +13,7 @@ import { useStore } from "../store.ts";
 import { THEMES, type Theme, theme } from "../theme.ts";
 import { ConnectionBanner } from "./connection-banner.tsx";
 import { FindBox } from "./find-box.tsx";
+import { KeyScopeNote } from "./key-scope-note.tsx";
 import { Logo } from "./logo.tsx";
 
 interface Section {
@@ -44,6 +46,7 @@ interface ShellProps {
 export function Shell({ route, children }: ShellProps): ReactNode {
   const { value: status } = useCluster();
   const hasTopics = useHasTopics();
+  const isStale = usePageStaleness() !== undefined;
   const sections = SECTIONS.filter(
     ({ route: to, pages }) => to.page !== "topics" || hasTopics || pages.includes(route.page),
   );
@@ -74,7 +77,10 @@ export function Shell({ route, children }: ShellProps): ReactNode {
       </header>
       <div className="shell__body">
         <ConnectionBanner />
-        <main id="main">{children}</main>
+        <main id="main" className={isStale ? "stale" : undefined}>
+          {children}
+          {route.page !== "cluster" && <KeyScopeNote />}
+        </main>
       </div>
     </div>
   );

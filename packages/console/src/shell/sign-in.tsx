@@ -1,26 +1,31 @@
 /** The sign-in page of a cluster that requires authentication. */
 import { ACCESS_KEY_RULE, isAccessKeyId, isAccessKeySecret } from "@kqueuey/contract";
 import type { ReactNode } from "react";
-import { accessKey, clusterApi, hasKeyExpired } from "../api/clients.ts";
+import { type KeyRejection, keyRejection, rejectionOf, signIn } from "../api/clients.ts";
 import { problemOf } from "../api/problem.ts";
 import { Field, Form, textIn } from "../components/form.tsx";
 import { useStore } from "../store.ts";
 import { Logo } from "./logo.tsx";
 
+const REJECTION_TEXTS: Readonly<Record<KeyRejection, string>> = {
+  expired: "Your access key has expired. Ask an administrator for a new one.",
+  invalid: "Your access key is no longer valid. It was revoked, or its secret has changed.",
+};
+
 /** Asks for the access key that all later calls use. */
 export function SignIn(): ReactNode {
-  const hasExpired = useStore(hasKeyExpired);
+  const rejection = useStore(keyRejection);
   return (
     <main className="signin">
       <Logo />
       <h1>Sign in</h1>
       <p className="quiet">This cluster requires authentication. Sign in with an access key.</p>
-      {hasExpired && (
+      {rejection !== undefined && (
         <p className="field__error" role="alert">
-          Your access key has expired. Ask an administrator for a new one.
+          {REJECTION_TEXTS[rejection]}
         </p>
       )}
-      <Form action="Sign in" onSubmit={signIn}>
+      <Form action="Sign in" onSubmit={submit}>
         <Field label="Access key id">
           <input name="id" autoComplete="username" spellCheck={false} autoCapitalize="none" />
         </Field>
@@ -35,18 +40,19 @@ export function SignIn(): ReactNode {
   );
 }
 
-async function signIn(form: FormData): Promise<string | undefined> {
-  const id = textIn(form, "id");
-  const secret = textIn(form, "secret");
+async function submit(form: FormData): Promise<string | undefined> {
+  const id = textIn(form, "id").trim();
+  const secret = textIn(form, "secret").trim();
   if (!isAccessKeyId(id) || !isAccessKeySecret(secret))
     return `An access key is ${ACCESS_KEY_RULE}.`;
-  accessKey.set({ id, secret });
   try {
-    await clusterApi.status({});
+    await signIn({ id, secret });
+    return undefined;
   } catch (error) {
-    // An expiry has its own message. Errors that are not about the key are reported by the pages, now mounted.
-    if (problemOf(error).kind !== "sign-in" || hasKeyExpired.get()) return undefined;
-    return "Invalid access key or secret.";
+    const { kind, message } = problemOf(error);
+    if (kind !== "sign-in") return `The access key could not be checked. ${message}`;
+    return rejectionOf(error) === "expired"
+      ? REJECTION_TEXTS.expired
+      : "Invalid access key or secret.";
   }
-  return undefined;
 }

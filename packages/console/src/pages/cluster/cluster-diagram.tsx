@@ -68,6 +68,7 @@ function NodeCard({ node, status }: NodeCardProps): ReactNode {
         <span className={`dot dot--${statusColourOf(node)}`} aria-hidden="true" />
         Node {id}
         {node === leading && <span className="tag tag--strong">leader</span>}
+        {node.drained && <span className="tag tag--warn">drained</span>}
         {isHere && <span className="tag">this node</span>}
       </p>
       <p className="node__state">
@@ -109,9 +110,13 @@ export function hostOf(url: string): string {
 }
 
 /** Returns the colour of a node's status dot. */
-export function statusColourOf({ healthy, conditions }: NodeStatus): "good" | "warn" | "bad" {
+export function statusColourOf({
+  healthy,
+  drained,
+  conditions,
+}: NodeStatus): "good" | "warn" | "bad" {
   if (!healthy) return "bad";
-  return conditions.length === 0 ? "good" : "warn";
+  return conditions.length === 0 && !drained ? "good" : "warn";
 }
 
 /** A lag up to this many entries is normal under load and counts as caught up. */
@@ -120,6 +125,7 @@ const CAUGHT_UP_LAG_MAX = 2_000;
 /** Describes a node's state in a few words that stay stable under load. */
 export function stateOf(node: NodeStatus, leading: NodeStatus | undefined): string {
   if (!node.healthy) return "unreachable";
+  if (node.conditions.includes("replica.behind")) return "catching up";
   if (node === leading) return `applied index ${count(Number(node.appliedIndex))}`;
   if (node.role === "probation") return "lost its data; waiting to be readmitted";
   if (node.role === "candidate") return "candidate in an election";

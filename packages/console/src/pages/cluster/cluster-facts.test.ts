@@ -9,6 +9,7 @@ test("a node that blocks the next feature level is described as outdated or unre
   const level = { next: undefined, missing: [2] };
   const page = markupOf(ClusterFacts, {
     status: create(StatusResponseSchema, { level: 6 }),
+    isStale: false,
     members: { kind: "members", members: [], level },
   });
   expect(page).toContain("6: node 2 runs an older version or is unreachable");

@@ -7,12 +7,13 @@ import { count, duration, timestamp } from "../../text/format.ts";
 
 interface ClusterFactsProps {
   readonly status: StatusResponse;
+  readonly isStale: boolean;
   /** Only the leader provides the member list. */
   readonly members: MembersResponse | undefined;
 }
 
 /** Shows the cluster's id, leader, fault tolerance, feature level and last backup. */
-export function ClusterFacts({ status, members }: ClusterFactsProps): ReactNode {
+export function ClusterFacts({ status, isStale, members }: ClusterFactsProps): ReactNode {
   const { clusterId, failuresTolerated, lastBackup, leader, level, term } = status;
   const next = members?.kind === "members" ? members.level : undefined;
   return (
@@ -22,7 +23,7 @@ export function ClusterFacts({ status, members }: ClusterFactsProps): ReactNode 
         <Fact name="Leader">
           {leader === undefined ? "no leader" : `node ${leader}, in term ${count(Number(term))}`}
         </Fact>
-        <Fact name="Node failures tolerated now">{failuresTolerated}</Fact>
+        <Fact name="Node failures tolerated now">{isStale ? "unknown" : failuresTolerated}</Fact>
         <Fact name="Feature level">
           <Level level={level} next={next} />
         </Fact>

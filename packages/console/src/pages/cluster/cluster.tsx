@@ -19,7 +19,7 @@ const MEMBERS_MS = 4_000;
 
 /** The cluster page. */
 export function Cluster(): ReactNode {
-  const { value: status, problem, refresh } = useCluster();
+  const { value: status, problem, refresh, isStale } = useCluster();
   const members = usePolling(listMembers, MEMBERS_MS);
   if (status === undefined) {
     return (
@@ -28,7 +28,7 @@ export function Cluster(): ReactNode {
       </Page>
     );
   }
-  const known = members.value?.kind === "members" ? members.value.members : [];
+  const known = !isStale && members.value?.kind === "members" ? members.value.members : [];
   const refreshAll = (): void => {
     members.refresh();
     refresh();
@@ -36,11 +36,12 @@ export function Cluster(): ReactNode {
   return (
     <Page title="Cluster">
       <Notices findings={clusterFindings(status)} />
-      <ClusterFacts status={status} members={members.value} />
+      <ClusterFacts status={status} members={members.value} isStale={isStale} />
       {showsGroups(status) && <Placement status={status} />}
       <section className="members" aria-label="Members">
         {status.nodes.map((node) => (
           <Member key={node.id} node={node} status={status}>
+            <StopVerdict node={node} status={isStale ? undefined : status} />
             <Actions id={node.id} members={known} onChange={refreshAll} />
           </Member>
         ))}
@@ -91,7 +92,6 @@ interface MemberProps {
 }
 
 function Member({ node, status, children }: MemberProps): ReactNode {
-  const safety = node.healthy ? checkStopSafety(node, status) : undefined;
   const leader = leaderOf(status);
   return (
     <article className="panel member" aria-labelledby={`node-${node.id}`}>
@@ -99,16 +99,34 @@ function Member({ node, status, children }: MemberProps): ReactNode {
         <span className={`dot dot--${statusColourOf(node)}`} aria-hidden="true" />
         Node {node.id}
         {node === leader && <span className="tag tag--strong">leader</span>}
+        {node.drained && <span className="tag tag--warn">drained</span>}
       </h2>
       <NodeFacts node={node} leading={leader} />
-      {safety === undefined ? (
-        <p className="member__stop">Restart it: it catches up automatically.</p>
-      ) : (
-        <p className={`member__stop ${safety.isSafe ? "" : "member__stop--no"}`}>
-          <strong>{safety.isSafe ? "Safe to stop." : "Not safe to stop."}</strong> {safety.reason}
-        </p>
-      )}
       {children}
     </article>
+  );
+}
+
+interface StopVerdictProps {
+  readonly node: NodeStatus;
+  /** Undefined while there is no current status. */
+  readonly status: StatusResponse | undefined;
+}
+
+function StopVerdict({ node, status }: StopVerdictProps): ReactNode {
+  if (status === undefined) {
+    return (
+      <p className="member__stop member__stop--no">
+        <strong>No current status.</strong> Check on another node before you stop this one.
+      </p>
+    );
+  }
+  if (!node.healthy)
+    return <p className="member__stop">Restart it: it catches up automatically.</p>;
+  const { isSafe, reason } = checkStopSafety(node, status);
+  return (
+    <p className={`member__stop ${isSafe ? "" : "member__stop--no"}`}>
+      <strong>{isSafe ? "Safe to stop." : "Not safe to stop."}</strong> {reason}
+    </p>
   );
 }

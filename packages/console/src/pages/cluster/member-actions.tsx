@@ -1,16 +1,9 @@
 /** The buttons that transfer leadership to a member, drain it or remove it. */
 
 import { Toast } from "@base-ui/react/toast";
-import { errorMessage } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
-import {
-  changeMember,
-  type Member,
-  MemberRequestError,
-  planRemoval,
-  type RemovalPlan,
-} from "../../api/members.ts";
-import { type ErrorToast, errorToast } from "../../api/problem.ts";
+import { changeMember, type Member, planRemoval, type RemovalPlan } from "../../api/members.ts";
+import { errorToastOf } from "../../api/problem.ts";
 import { ConfirmByName } from "../../components/confirm-by-name.tsx";
 import { count, plural, sentence } from "../../text/format.ts";
 import { actionsFor, type MemberAction } from "./available-actions.ts";
@@ -20,6 +13,11 @@ interface MemberActionsProps {
   readonly members: readonly Member[];
   readonly onChange: () => void;
 }
+
+const REMOVAL_PENDING = {
+  title: "The removal continues in the background",
+  description: "Keep the node running until it stops by itself.",
+};
 
 /** Shows a member's actions. An action that is unsafe now is disabled, with the reason. */
 export function MemberActions({ member, members, onChange }: MemberActionsProps): ReactNode {
@@ -36,14 +34,14 @@ export function MemberActions({ member, members, onChange }: MemberActionsProps)
     try {
       await work();
     } catch (error) {
-      toasts.add(toastOf(error));
+      toasts.add(errorToastOf(error, "The action failed"));
     }
     setBusy(false);
   };
   const perform = ({ request, successText }: MemberAction): Promise<void> =>
     run(async () => {
-      await changeMember(request).finally(onChange);
-      toasts.add({ title: successText });
+      const state = await changeMember(request).finally(onChange);
+      toasts.add(state === "done" ? { title: successText } : REMOVAL_PENDING);
     });
   const confirmRemoval = (): Promise<void> =>
     run(async () => {
@@ -90,10 +88,4 @@ function describe({ does, votersAfter, mayFailAfter }: RemovalPlan): string {
   const left = `${plural(votersAfter, "voter")} will remain`;
   const spare = mayFailAfter === 0 ? "none" : count(mayFailAfter);
   return `${sentence(does)} ${left}, and ${spare} may fail without an interruption.`;
-}
-
-function toastOf(error: unknown): ErrorToast {
-  const isOutcomeUnknown = error instanceof MemberRequestError && error.isOutcomeUnknown;
-  const why = errorMessage(error);
-  return errorToast(isOutcomeUnknown, "The action failed", why);
 }

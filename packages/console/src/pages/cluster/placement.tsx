@@ -80,7 +80,7 @@ export function Placement({ status }: { readonly status: StatusResponse }): Reac
  * without the right `admin`.
  */
 function NextSteps(): ReactNode {
-  const { value: plan, problem } = usePolling(getPlan, PLAN_EVERY_MS);
+  const { value: plan, problem } = usePolling(getPlan, PLAN_EVERY_MS, { hasFigures: false });
   if (plan === undefined || problem !== undefined) return null;
   const steps = [...new Set(plan.next.map(({ description }) => description))];
   return (

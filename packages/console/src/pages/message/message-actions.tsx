@@ -45,7 +45,7 @@ function Redrive({ id, choices, source, onChange }: ActionProps & { source: stri
       if (reason === undefined) {
         toasts.add({ title: "Message redriven", description: `It returns to ${source}.` });
         goTo({ page: "message", queue: source, id });
-      } else toasts.add(errorToast(false, "Message not redriven", reason));
+      } else toasts.add(errorToast("Message not redriven", reason));
     } catch (error) {
       toasts.add(errorToastOf(error, "Message not redriven"));
     }

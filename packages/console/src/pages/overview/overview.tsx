@@ -20,7 +20,7 @@ import { useCluster } from "../../api/cluster.ts";
 import { usePolling, useStream } from "../../api/live.ts";
 import { useWorkerLists } from "../../api/worker-lists.ts";
 import { Link } from "../../components/link.tsx";
-import { Loading, Notices } from "../../components/notice.tsx";
+import { Loading, Notices, NoVisibleQueues } from "../../components/notice.tsx";
 import { StatsPanel } from "../../components/stats-panel.tsx";
 import { clusterFindings, queueFindings, spareNodesOf } from "../../health/findings.ts";
 import { useTopicFindings } from "../../health/topic-findings.ts";
@@ -36,8 +36,8 @@ const WORKERS_EVERY_MS = 10_000;
 
 /** Shows the cluster's health, the queues that need attention, the total statistics and a diagram of the nodes. */
 export function Overview(): ReactNode {
-  const { value: status, problem } = useCluster();
-  const { value: stats, problem: statsProblem } = useStream(watch, read);
+  const { value: status, problem, isStale } = useCluster();
+  const { value: stats, problem: statsProblem, isStale: areStatsStale } = useStream(watch, read);
   const isScanning = needsScan(stats?.queues ?? []);
   const scan = usePolling(isScanning ? scanRemainingBacklogs : skipScan, SCAN_EVERY_MS);
   const backlogs = stats && mergeBacklogs(stats.backlogs, scan.value);
@@ -49,15 +49,18 @@ export function Overview(): ReactNode {
       </Page>
     );
   }
+  const seesNoQueues = status.keyScope?.seesQueues === false && !stats?.queueCount;
   return (
     <Page title="Overview">
       <HealthSummary
         status={status}
-        isCurrent={problem === undefined}
+        isCurrent={!isStale}
         backlogs={backlogs}
         suspects={attention.lists.suspects}
       />
-      {stats === undefined ? (
+      {seesNoQueues ? (
+        <NoVisibleQueues />
+      ) : stats === undefined || areStatsStale ? (
         <Loading text="Loading queues …" problem={statsProblem} />
       ) : (
         <AttentionLists {...attention} />
@@ -69,12 +72,14 @@ export function Overview(): ReactNode {
             : `Not all queues could be checked: ${scan.problem.message}`}
         </p>
       )}
-      <StatsPanel
-        label="Totals of all queues"
-        stats={stats?.total}
-        queue={ALL_QUEUES}
-        queueCount={stats?.queueCount}
-      />
+      {!seesNoQueues && (
+        <StatsPanel
+          label="Totals of all queues"
+          stats={stats?.total}
+          queue={ALL_QUEUES}
+          queueCount={stats?.queueCount}
+        />
+      )}
       <section className="panel" aria-label="Cluster">
         <ClusterDiagram status={status} />
       </section>

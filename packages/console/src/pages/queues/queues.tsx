@@ -1,8 +1,9 @@
 /** The page that lists all queues. */
 import { type ReactNode, useDeferredValue, useRef, useState } from "react";
+import { useCluster } from "../../api/cluster.ts";
 import { Icon } from "../../components/icon.tsx";
 import { useMayChange } from "../../components/if-may-change.tsx";
-import { Empty, Loading } from "../../components/notice.tsx";
+import { Empty, Loading, NoVisibleQueues } from "../../components/notice.tsx";
 import { SearchField } from "../../components/search-field.tsx";
 import { useStore } from "../../store.ts";
 import { plural } from "../../text/format.ts";
@@ -19,7 +20,8 @@ export function Queues(): ReactNode {
   const body = useRef<HTMLDivElement>(null);
   const { drawn, fetched } = useRowWindow(body, ROW_HEIGHT);
   const { value: list, problem } = useQueueList(useDeferredValue(shown), fetched);
-  const create = useMayChange() && (
+  const scope = useCluster().value?.keyScope;
+  const create = useMayChange() && scope?.manages !== false && (
     <button type="button" className="button button--main" onClick={() => setCreating(true)}>
       <Icon name="plus" />
       New queue
@@ -60,6 +62,7 @@ function NoQueues({
   readonly isSearch: boolean;
   readonly create: ReactNode;
 }): ReactNode {
+  const scope = useCluster().value?.keyScope;
   if (isSearch) {
     return (
       <Empty title="No queue matches the search">
@@ -69,6 +72,9 @@ function NoQueues({
       </Empty>
     );
   }
+  if (scope?.seesQueues === false) return <NoVisibleQueues />;
+  if (scope?.seesAllQueues === false)
+    return <Empty title="There are no queues that your access key may see">{create}</Empty>;
   return (
     <Empty title="There are no queues yet">
       <p>

@@ -1,14 +1,13 @@
 /** The dialog that publishes a message to a topic. */
 import { isFifoQueueName, type SendResult } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
+import { newRequestId } from "../../api/changes.ts";
 import { topicApi } from "../../api/clients.ts";
 import { Dialog } from "../../components/dialog.tsx";
 import { Field, Form, textIn } from "../../components/form.tsx";
 import { Link } from "../../components/link.tsx";
-import { attributesOf } from "../../messages/message-attributes.ts";
-import { newRequestId } from "../../messages/new-message.ts";
 import { plural, sentence } from "../../text/format.ts";
-import { type Sample, SampleFields } from "./sample.tsx";
+import { checkSample, type Sample, SampleFields } from "./sample.tsx";
 
 interface PublishDialogProps {
   readonly topic: string;
@@ -22,8 +21,7 @@ export function PublishDialog({ topic, initial, onClose }: PublishDialogProps): 
   const [sample, setSample] = useState(initial);
   const [requestId] = useState(newRequestId);
   const publish = async (form: FormData): Promise<string | undefined> => {
-    if (sample.body === "") return "The body must not be empty.";
-    const attributes = attributesOf(sample.attributes);
+    const attributes = checkSample(sample);
     if (typeof attributes === "string") return attributes;
     const groupId = textIn(form, "group").trim();
     const message = {

@@ -2,6 +2,7 @@
 import { BACKLOGS_EXAMINED_MAX } from "@kqueuey/contract";
 import { type ReactNode, useCallback, useState } from "react";
 import { inspectApi } from "../../api/clients.ts";
+import { useCluster } from "../../api/cluster.ts";
 import { usePolling } from "../../api/live.ts";
 import { useWorkerLists } from "../../api/worker-lists.ts";
 import { Empty, Loading } from "../../components/notice.tsx";
@@ -19,7 +20,7 @@ export function AllWorkers(): ReactNode {
     (signal: AbortSignal) => inspectApi.listClusterWorkers({ after }, { signal }),
     [after],
   );
-  const { value, problem } = usePolling(load, REFRESH_MS);
+  const { value, problem, isStale } = usePolling(load, REFRESH_MS);
   // The cluster-wide list has only each worker's totals, so the counts per queue need one request per queue.
   const shared = new Set(value?.workers.flatMap(({ queues }) => (queues.length > 1 ? queues : [])));
   const lists = useWorkerLists([...shared].slice(0, BACKLOGS_EXAMINED_MAX), 2 * REFRESH_MS);
@@ -30,16 +31,24 @@ export function AllWorkers(): ReactNode {
       <section className="panel" aria-label="All workers">
         {(value === undefined || problem) && <Loading text="Loading workers …" problem={problem} />}
         <WorkerTable workers={value?.workers ?? []} lists={lists} />
-        {value?.workers.length === 0 && (
-          <Empty title="No workers">
-            <p>No worker has recently received from a queue that you may inspect.</p>
-          </Empty>
-        )}
+        {value?.workers.length === 0 && !isStale && <NoWorkers />}
         {value?.isIncomplete && <p className="quiet panel__foot">Some workers may be missing.</p>}
       </section>
       {(nextAfter !== undefined || cursors.length > 0) && (
         <Pager cursors={cursors} nextAfter={nextAfter} onChange={setCursors} />
       )}
     </Page>
+  );
+}
+
+function NoWorkers(): ReactNode {
+  const status = useCluster().value;
+  if (status === undefined) return null;
+  if (status.keyScope?.inspects === false)
+    return <Empty title="Your access key may not see workers" />;
+  return (
+    <Empty title="No workers">
+      <p>No worker has recently received from a queue that you may inspect.</p>
+    </Empty>
   );
 }
