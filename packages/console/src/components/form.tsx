@@ -5,7 +5,9 @@ import {
   type FormEvent,
   type ReactElement,
   type ReactNode,
+  useEffect,
   useId,
+  useRef,
   useState,
 } from "react";
 import { problemOf } from "../api/problem.ts";
@@ -29,6 +31,11 @@ export function Form(props: FormProps): ReactNode {
   const { action, isDangerous = false, isReady = true, onSubmit, onCancel, children } = props;
   const [errorText, setErrorText] = useState<string>();
   const [isBusy, setBusy] = useState(false);
+  const alert = useRef<HTMLParagraphElement>(null);
+  // The Enter key can submit a long form while its error message is out of view.
+  useEffect(() => {
+    if (errorText !== undefined && !isBusy) alert.current?.scrollIntoView({ block: "nearest" });
+  }, [errorText, isBusy]);
   const submit = async (event: FormEvent<HTMLFormElement>): Promise<void> => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
@@ -39,7 +46,7 @@ export function Form(props: FormProps): ReactNode {
   return (
     <form className="form" onSubmit={(event) => void submit(event)} noValidate>
       <div className="form__fields">{children}</div>
-      <p className="field__error" role="alert">
+      <p className="field__error" role="alert" ref={alert}>
         {errorText}
       </p>
       <div className="form__actions">
