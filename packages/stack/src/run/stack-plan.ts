@@ -87,9 +87,9 @@ export function planOfSeed(seed: number, choices: Choices = {}, faultyMs = FAULT
   const mayEvict = seed % 10 === 0;
   const fillsDisks = seed % 10 === 5;
   const workload = drawWorkload(seed);
-  // The definitions of the queues, their partitions, the access keys and the topic must still fit together.
+  // The definitions of the queues, their partitions and managed queues, the access keys and the topic must still fit.
   const hasMostDefinitions = secured && workload.features.includes("topic");
-  const definitionsKiB = 24 * workload.partitions + (hasMostDefinitions ? 24 : 0);
+  const definitionsKiB = 24 * workload.partitions + (hasMostDefinitions ? 36 : 0);
   const memoryBytes = (random.between(48, 96) + definitionsKiB) * KIB;
   const plan: StackPlan = {
     ...cluster,
