@@ -48,7 +48,7 @@ export const TOPIC_BUGS: readonly PlantedBug[] = [
         file: COURIER,
         find: "    const bodies = new ShipmentBodies();",
         replace:
-          "if (!this.#addresses.isOwn(group, number)) { this.#busy.add(group); return this.#settle(group, number, new Uint8Array(messages.length)); }\n    const bodies = new ShipmentBodies();",
+          "if (!this.#addresses.isOwn(group, number)) { return this.#settle(group, number, new Uint8Array(messages.length)); }\n    const bodies = new ShipmentBodies();",
       },
       {
         file: "replica/src/courier/shipment-addresses.ts",
