@@ -113,3 +113,16 @@ test("a shorter retention counts the messages that it then deletes", async () =>
   await kq.advance("3s");
   expect(await textsIn(client, "q")).toEqual(["new"]);
 });
+
+test("a count that is refused or unavailable does not prevent the action, but a missing queue does", async () => {
+  const { reader, describe } = await startWithBacklog();
+  for (const code of ["ACCESS_DENIED", "UNAVAILABLE"] as const) {
+    const describeTopic = () => Promise.reject(new KQueueyError(code, "not now"));
+    expect(await describeRemoval({ ...reader, describeTopic }, UNSUBSCRIBE)).toContain(
+      "could not be counted",
+    );
+  }
+  await expect(describe({ ...DELETE, queue: "absent" })).rejects.toMatchObject({
+    code: "QUEUE_NOT_FOUND",
+  });
+});

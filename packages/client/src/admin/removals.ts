@@ -4,6 +4,7 @@
  */
 import {
   type DescribeQueueResponse,
+  type ErrorCode,
   formatCount,
   formatDurationText,
   isShorterRetention,
@@ -38,8 +39,23 @@ type Part = string | false;
 
 const COPY = "waiting copy";
 
-/** Returns the sentences that count what the action deletes now, and that say what it keeps. */
+/** The errors of a count that must not prevent the action, which needs other rights and fewer parts of the cluster. */
+const WHY_UNCOUNTED: ReadonlyMap<string | undefined, string> = new Map<ErrorCode, string>([
+  ["ACCESS_DENIED", "your access key may not see all of it"],
+  ["UNAVAILABLE", "a part of the cluster is unavailable"],
+  ["DEADLINE_EXCEEDED", "the cluster did not respond in time"],
+]);
+
+/** Returns the sentences that count what the action deletes now and say what it keeps, or why that is unknown. */
 export function describeRemoval(reader: ClusterReader, removal: Removal): Promise<string> {
+  return countRemoval(reader, removal).catch((error: unknown) => {
+    const why = WHY_UNCOUNTED.get(reader.codeOf(error));
+    if (why === undefined) throw error;
+    return `What this deletes could not be counted, because ${why}.`;
+  });
+}
+
+function countRemoval(reader: ClusterReader, removal: Removal): Promise<string> {
   switch (removal.kind) {
     case "deleteQueue":
       return describeQueueDeletion(reader, removal.queue);
