@@ -63,3 +63,12 @@ test("a count leaves out the other messages of a shared store, and is a bound if
   const partial = await tallyDeadLetters(reader, { queue: "other", size: 104 }, 100);
   expect(amountIn(partial, "q")).toEqual({ count: 6, isExact: false });
 });
+
+test("a caller that knows whether a queue is named as a store causes no listing of all queues", async () => {
+  const { reader } = await start(SHARED);
+  const listQueueStats = () => Promise.reject(new Error("listed all queues"));
+  const locate = (isNamed: boolean) =>
+    locateDeadLetters({ ...reader, listQueueStats }, "other", () => Promise.resolve(isNamed));
+  expect(await locate(true)).toEqual({ store: "other" });
+  expect(await locate(false)).toEqual({ store: "other.dead", source: "other" });
+});

@@ -42,10 +42,12 @@ export interface DeadLetterTally {
  * Returns the dead letters that the name of a queue stands for, or undefined if it neither keeps any nor stores those
  * of others. A user creates a dead-letter queue without options, so it has the default attempts and a managed queue
  * although no job runs in it. Its name then stands for the dead letters that it stores, while it has none of its own.
+ * `isNamed` lists all queues and subscriptions, so a caller that polls passes a function that remembers the result.
  */
 export async function locateDeadLetters(
   reader: ClusterReader,
   queue: string,
+  isNamed: () => Promise<boolean> = () => isNamedAsDeadLetterQueue(reader, queue),
 ): Promise<DeadLetterLocation | undefined> {
   if (ownerOfManagedQueue(queue) !== undefined) {
     const store = await findOwnStore(reader, queue);
@@ -57,7 +59,7 @@ export async function locateDeadLetters(
     store === undefined ||
     (attributes?.jobs?.attempts === defaultAttempts(false) &&
       sizeOf(await reader.describeQueue({ queue: store })) === 0);
-  if (mayBeStore && (await storesDeadLetters(reader, queue))) return { store: queue };
+  if (mayBeStore && (await storesDeadLetters(reader, queue, isNamed))) return { store: queue };
   if (store === undefined) return undefined;
   return attributes?.deadLetter === undefined ? { store } : { store, source: queue };
 }
@@ -80,14 +82,18 @@ async function findManagedQueue(reader: ClusterReader, queue: string): Promise<s
 }
 
 /** A queue that the caller may not read counts as a store, because it is the only place that can have dead letters. */
-async function storesDeadLetters(reader: ClusterReader, queue: string): Promise<boolean> {
+async function storesDeadLetters(
+  reader: ClusterReader,
+  queue: string,
+  isNamed: () => Promise<boolean>,
+): Promise<boolean> {
   const isFirst = await startsWithDeadLetter(reader, queue).catch(
     (error: unknown) => ignoring(reader, "ACCESS_DENIED")(error) ?? true,
   );
   if (isFirst === true) return true;
   // The lists cover the whole cluster, so an outage of other queues or a missing right must not fail the caller.
   const unknown = ignoring(reader, "ACCESS_DENIED", "UNAVAILABLE");
-  return (await isNamedAsDeadLetterQueue(reader, queue).catch(unknown)) ?? false;
+  return (await isNamed().catch(unknown)) ?? false;
 }
 
 /** Returns whether a queue's first message is a dead letter, or undefined if the queue is empty. */

@@ -5,12 +5,13 @@
 import {
   type Amount,
   amountIn,
+  type ClusterReader,
   type DeadLetterTally,
   tallyDeadLetters,
 } from "@kqueuey/client/shared";
 import { ownerOfManagedQueue, type QueueStats } from "@kqueuey/contract";
 import { useCallback, useRef } from "react";
-import { usePolling } from "./live.ts";
+import { REFRESH_MS, usePolling } from "./live.ts";
 import { readerOf } from "./reader.ts";
 
 /** The number of messages that are read of each dead-letter queue. Beyond it, a count is an upper bound. */
@@ -36,29 +37,47 @@ export function useOwnDeadLetters(all: readonly QueueStats[]): (stats: QueueStat
   const load = useCallback(
     async (signal: AbortSignal) => {
       if (stores === "") return undefined;
-      for (const [queue, size] of sizes.current) {
-        const known = cache.current.get(queue);
-        if (known?.size === size && performance.now() - known.atMs < TALLY_TTL_MS) continue;
-        const tally = await tallyDeadLetters(
-          readerOf(signal),
-          { queue, size },
-          TALLIED_MESSAGES_MAX,
-        );
-        cache.current.set(queue, { ...tally, size, atMs: performance.now() });
-      }
+      await refreshTallies(readerOf(signal), sizes.current, cache.current);
       return new Map(cache.current);
     },
     [stores],
   );
-  const tallies = usePolling(load).value;
-  return (stats) => {
-    const [store] = namedStoreOf(stats);
-    if (store === undefined) return { count: stats.deadLetters, isExact: true };
-    const tally = tallies?.get(store);
-    if (tally === undefined) return { count: stats.deadLetters, isExact: false };
-    const { count, isExact } = amountIn(tally, stats.queue);
-    return { count: Math.min(count, stats.deadLetters), isExact };
-  };
+  // Without a current tally, the size of the dead-letter queue is still a current upper bound.
+  const { value, isStale } = usePolling(load, REFRESH_MS, { hasFigures: false });
+  return (stats) => ownDeadLettersOf(stats, isStale ? undefined : value);
+}
+
+/** Reads the dead-letter queues with these sizes again, unless their entries in `tallies` are current. */
+export async function refreshTallies(
+  reader: ClusterReader,
+  sizes: ReadonlyMap<string, number>,
+  tallies: Map<string, SizedTally>,
+): Promise<void> {
+  for (const [queue, size] of sizes) {
+    const known = tallies.get(queue);
+    // Every refusal is audited, so a queue that the access key may not read is tried only once.
+    if (known !== undefined && isUnread(known)) continue;
+    if (known?.size === size && performance.now() - known.atMs < TALLY_TTL_MS) continue;
+    const tally = await tallyDeadLetters(reader, { queue, size }, TALLIED_MESSAGES_MAX);
+    tallies.set(queue, { ...tally, size, atMs: performance.now() });
+  }
+}
+
+/** Counts the dead letters of one queue. */
+export function ownDeadLettersOf(
+  stats: QueueStats,
+  tallies: ReadonlyMap<string, SizedTally> | undefined,
+): Amount {
+  const [store] = namedStoreOf(stats);
+  if (store === undefined) return { count: stats.deadLetters, isExact: true };
+  const tally = tallies?.get(store);
+  if (tally === undefined || isUnread(tally)) return { count: stats.deadLetters, isExact: false };
+  const { count, isExact } = amountIn(tally, stats.queue);
+  return { count: Math.min(count, stats.deadLetters), isExact };
+}
+
+function isUnread({ unread, size }: SizedTally): boolean {
+  return unread === size;
 }
 
 /** Formats an amount where there is no room for words, such as "12" or "≤ 4.2k". */

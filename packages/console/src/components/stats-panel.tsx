@@ -1,9 +1,10 @@
 /** The statistics panel for one queue or for all queues together. */
 import { Toggle } from "@base-ui/react/toggle";
 import { ToggleGroup } from "@base-ui/react/toggle-group";
+import type { Amount } from "@kqueuey/client/shared";
 import type { QueueStats } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
-import { formatBound, useOwnDeadLetters } from "../api/own-dead-letters.ts";
+import { formatBound } from "../api/own-dead-letters.ts";
 import { usePageStaleness } from "../api/staleness.ts";
 import { failedPercentOf } from "../stats/failure-rate.ts";
 import { ALL_QUEUES } from "../stats/samples.ts";
@@ -41,14 +42,15 @@ interface StatsPanelProps {
   readonly stats: QueueStats | undefined;
   /** Shown first when the panel covers all queues. */
   readonly queueCount?: number | undefined;
+  /** The queue's own dead letters. */
+  readonly deadLetters?: Amount | undefined;
   /** When the queue was created. Its charts begin no earlier. */
   readonly createdAtMs?: bigint;
 }
 
 /** Shows the current statistics, and charts of their samples. */
 export function StatsPanel(props: StatsPanelProps): ReactNode {
-  const { label, queue, stats, queueCount, createdAtMs = 0n } = props;
-  const deadLettersOf = useOwnDeadLetters(stats === undefined ? [] : [stats]);
+  const { label, queue, stats, queueCount, deadLetters, createdAtMs = 0n } = props;
   const isStale = usePageStaleness() !== undefined;
   const oldest =
     stats === undefined || stats.oldestMs === 0n ? "none" : duration(Number(stats.oldestMs));
@@ -83,10 +85,10 @@ export function StatsPanel(props: StatsPanelProps): ReactNode {
             {count(stats.recentExpiries)}
           </Stat>
         )}
-        {stats?.deadLetterQueue !== undefined && (
+        {stats?.deadLetterQueue !== undefined && deadLetters !== undefined && (
           <Stat name="Dead letters">
             <Link to={{ page: "queue", queue, tab: "dead-letters" }}>
-              {formatBound(deadLettersOf(stats), count)}
+              {formatBound(deadLetters, count)}
               <span className="unseen"> dead letters</span>
             </Link>
           </Stat>

@@ -4,10 +4,11 @@ import {
   countDeadLetters,
   type DeadLetterLocation,
   formatAmount,
+  isNamedAsDeadLetterQueue,
   locateDeadLetters,
 } from "@kqueuey/client/shared";
 import { type DescribeQueueResponse, ownerOfManagedQueue } from "@kqueuey/contract";
-import { type ReactNode, useCallback } from "react";
+import { type ReactNode, useCallback, useRef } from "react";
 import { needsTaskToRedrive, redriveDestinationOf } from "../../api/dead-letter.ts";
 import { type Live, usePolling } from "../../api/live.ts";
 import { readerOf } from "../../api/reader.ts";
@@ -37,8 +38,17 @@ const RECOUNT_MS = 15_000;
 /** Lists a queue's dead letters, and offers to redrive, delete or purge them. */
 export function DeadLetters({ description, onChange }: DeadLettersProps): ReactNode {
   const { queue } = description;
+  // Finding this out lists all queues and subscriptions, so it happens once per visit to the tab.
+  const wasNamed = useRef<boolean>(undefined);
   const locate = useCallback(
-    async (signal: AbortSignal) => ({ location: await locateDeadLetters(readerOf(signal), queue) }),
+    async (signal: AbortSignal) => {
+      const reader = readerOf(signal);
+      const isNamed = async (): Promise<boolean> => {
+        wasNamed.current ??= await isNamedAsDeadLetterQueue(reader, queue);
+        return wasNamed.current;
+      };
+      return { location: await locateDeadLetters(reader, queue, isNamed) };
+    },
     [queue],
   );
   const { value, problem, refresh } = usePolling(locate, RECOUNT_MS);

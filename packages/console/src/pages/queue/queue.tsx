@@ -85,7 +85,7 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
       >
         <TabList current={tab} deadLetters={deadLetters} schedules={description.jobs?.schedules} />
         <Tabs.Panel value="now">
-          <StatsTab {...value} workers={workers.get(queue) ?? {}} />
+          <StatsTab {...value} deadLetters={deadLetters} workers={workers.get(queue) ?? {}} />
         </Tabs.Panel>
         <Tabs.Panel value="messages">
           <Messages description={description} />

@@ -126,7 +126,7 @@ function QueueInput(props: InputHTMLAttributes<HTMLInputElement>): ReactNode {
     (signal: AbortSignal) => queueApi.listQueues({ prefix, limit: SUGGESTIONS_MAX }, { signal }),
     [prefix],
   );
-  const { value } = usePolling(load, SUGGESTIONS_REFRESH_MS);
+  const { value } = usePolling(load, SUGGESTIONS_REFRESH_MS, { hasFigures: false });
   return (
     <>
       <input
