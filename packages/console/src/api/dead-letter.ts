@@ -11,13 +11,15 @@ export function needsTaskToRedrive(letter: PeekedMessage, holder: string): boole
   return letter.deadLetterSource === undefined || (isCopy && !ownerOfManagedQueue(holder));
 }
 
-/** Returns why the message failed, if a worker reported a reason or the lease of a dead letter expired. */
+/**
+ * Returns why the message failed, if a worker reported a reason or the lease of a dead letter expired. The attribute
+ * outlasts a redrive, so a failure that the cluster has recorded is newer.
+ */
 export function failureOf(message: PeekedMessage): string | undefined {
-  return (
-    textAttribute(message, "DeadLetterReason") ??
-    describeExpiredLease(message) ??
-    message.lastFailure
-  );
+  const { lastFailure } = message;
+  const declared =
+    lastFailure === undefined ? textAttribute(message, "DeadLetterReason") : undefined;
+  return declared ?? describeExpiredLease(message) ?? lastFailure;
 }
 
 /** Returns the value of a string attribute, if the message has it. */

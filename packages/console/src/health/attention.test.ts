@@ -35,7 +35,8 @@ test("dead letters are listed under their queue, and never as a backlog or as a 
   });
   const names = (rows: readonly { queue: string }[]) => rows.map(({ queue }) => queue);
   expect(names(lists.failures)).toEqual(["invoices"]);
-  expect(names(lists.deadLetters)).toEqual(["shared-dead", "mail.fifo", "invoices"]);
+  // The overview reads only some queues, so `invoices` may not be the only source of `invoices-dead`.
+  expect(names(lists.deadLetters)).toEqual(["shared-dead", "mail.fifo", "invoices-dead"]);
   expect(names(lists.oldest)).toEqual(["busy", "forgotten", "paused"]);
   expect(names(lists.withoutWorkers)).toEqual(["forgotten"]);
   expect(names(lists.suspects)).toEqual(["invoices", "busy"]);

@@ -22,7 +22,7 @@ interface AttentionSources {
 
 /** The dead letters of one queue. */
 interface DeadLetterCount {
-  /** The queue in which they failed, or their named dead-letter queue if it has no single known source. */
+  /** The queue in which they failed, or their named dead-letter queue, which other queues and topics may share. */
   readonly queue: string;
   /** The statistics of the queue that stores them. */
   readonly holder: QueueStats;
@@ -53,7 +53,7 @@ export function attentionOf({ oldest, failing, managed, backlogs }: AttentionSou
   return {
     ...rankQueues(known, backlogs.deadLetterQueues),
     deadLetters: [...managed, ...known.filter(isHolder)]
-      .map((holder) => deadLettersIn(holder, known))
+      .map(deadLettersIn)
       .filter(({ total }) => total > 0)
       .sort((a, b) => b.total - a.total),
     suspects: known
@@ -64,9 +64,7 @@ export function attentionOf({ oldest, failing, managed, backlogs }: AttentionSou
   };
 }
 
-function deadLettersIn(holder: QueueStats, known: readonly QueueStats[]): DeadLetterCount {
-  const sources = known.filter(({ deadLetterQueue }) => deadLetterQueue === holder.queue);
-  const source = sources.length === 1 ? sources[0]?.queue : undefined;
-  const queue = ownerOfManagedQueue(holder.queue) ?? source ?? holder.queue;
+function deadLettersIn(holder: QueueStats): DeadLetterCount {
+  const queue = ownerOfManagedQueue(holder.queue) ?? holder.queue;
   return { queue, holder, total: holder.available + holder.inFlight + holder.delayed };
 }

@@ -34,8 +34,12 @@ test("a scan of dead letters stops at its bound, and has a cursor only if some a
   });
 });
 
-test("a scan does not read the backlog of a queue that is not a dead-letter queue", async () => {
-  expect(await scan("all", 100_000, {})).toEqual({ loaded: 0, nextAfter: undefined, peeks: 1 });
+test("live messages at the start of a dead-letter queue do not end a scan before its bound", async () => {
+  expect(await scan("all", 100_000, {})).toEqual({
+    loaded: 0,
+    nextAfter: BigInt(SCAN_MESSAGES_MAX),
+    peeks: 50,
+  });
 });
 
 test("a scan leaves out dead letters that are already on their way back", async () => {

@@ -27,9 +27,6 @@ export async function scanDeadLetters(query: PeekQuery, signal: AbortSignal): Pr
     const found = messages.filter((one) => isDeadLetterQueue || sourceOf(one) !== undefined);
     // A message that is moving has already been redriven.
     letters.push(...found.filter(({ state }) => state !== "moving"));
-    // A queue that starts with ordinary messages is not a dead-letter queue, and its backlog is not worth reading.
-    const isOrdinary = after === 0n && messages.length > 0 && found.length === 0;
-    if (isOrdinary) return { messages: [], nextAfter: undefined, queue, atMs: Date.now() };
     if (nextAfter === undefined || pages === PAGES_MAX) {
       return { messages: letters, nextAfter, queue, atMs: Date.now() };
     }

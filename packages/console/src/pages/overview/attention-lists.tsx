@@ -1,5 +1,5 @@
 /** The four lists with which the overview opens: failures, dead letters, old backlogs and queues without workers. */
-import { ownerOfManagedQueue, type QueueStats, RANKED_QUEUES_SHOWN } from "@kqueuey/contract";
+import { type QueueStats, RANKED_QUEUES_SHOWN } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import type { Backlogs } from "../../api/backlogs.ts";
 import { inspectApi } from "../../api/clients.ts";
@@ -65,10 +65,7 @@ export function AttentionLists({ lists, failing, managed }: LiveAttention): Reac
         rows={lists.deadLetters.map(({ queue, holder, total }) => ({
           queue,
           key: holder.queue,
-          detail:
-            (ownerOfManagedQueue(holder.queue) ?? holder.queue) === queue
-              ? `oldest ${age(Number(holder.oldestMs))}`
-              : `in ${holder.queue}`,
+          detail: `oldest ${age(Number(holder.oldestMs))}`,
           figure: <strong className="alarm">{count(total)}</strong>,
         }))}
       />
