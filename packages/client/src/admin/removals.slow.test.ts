@@ -1,5 +1,6 @@
 /** Tests that the description of a destructive action counts what the action then removes. */
-import { KQueueyError } from "@kqueuey/contract";
+import { create } from "@bufbuild/protobuf";
+import { DescribeQueueResponseSchema, KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";
 import { deadLetter, startJobCluster, textsIn } from "../../test/job-cluster.ts";
 import type { NewQueueAttributes } from "../index.ts";
@@ -125,4 +126,18 @@ test("a count that is refused or unavailable does not prevent the action, but a 
   await expect(describe({ ...DELETE, queue: "absent" })).rejects.toMatchObject({
     code: "QUEUE_NOT_FOUND",
   });
+});
+
+test("a deletion counts the messages in transit that may be its dead letters", async () => {
+  const cluster = await start({ attempts: 1 });
+  const { reader } = cluster;
+  await deadLetter(cluster, "q", ["a"]);
+  const { inTransit } = create(DescribeQueueResponseSchema, { inTransit: { count: 2 } });
+  const describeQueue: typeof reader.describeQueue = async (request) => ({
+    ...(await reader.describeQueue(request)),
+    inTransit,
+  });
+  expect(await describeRemoval({ ...reader, describeQueue }, DELETE)).toBe(
+    "Deletes 0 messages and up to 3 dead letters.",
+  );
 });

@@ -116,10 +116,13 @@ async function describeQueueDeletion(reader: ClusterReader, queue: string): Prom
   const subscriptions = topics?.subscriptions ?? 0;
   const store = attributes?.deadLetter?.queue ?? queue;
   const isStoreNamed = store !== queue && ownerOfManagedQueue(store) === undefined;
+  // Messages in transit outlive their source, but some may be on their way to the managed queue, which is deleted too.
+  const arriving = ownerOfManagedQueue(store) === queue ? (description.inTransit?.count ?? 0) : 0;
+  const letters = (await countManaged(reader, queue)) + arriving;
   return sentences([
     listed("Deletes", [
       await messagesOf(reader, description),
-      unlessZero(await countManaged(reader, queue), "dead letter"),
+      letters > 0 && formatAmount({ count: letters, isExact: arriving === 0 }, "dead letter"),
       unlessZero(jobs?.schedules, "schedule"),
       unlessZero(jobs?.results, "result"),
       deletedCopies(copies.deleted),
