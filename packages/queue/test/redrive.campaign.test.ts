@@ -193,3 +193,28 @@ test.each([
   driver.run([{ op: "extend", queue: 1, leases: [[sequence, token, ms]], revives: true }]);
   expect(driver.depth()).toEqual(depth);
 });
+
+test.each([
+  [10, true],
+  [9, undefined],
+])("at level %i, a redrive sets isBeforeRedrive to %s, whatever the clock says", (level, mark) => {
+  const driver = new RedriveDriver(level);
+  const fail = (): void => {
+    driver.job({ op: "releaseJobs", queue: 1, lease: driver.leaseOne(), failure: "broken" });
+    driver.reload();
+  };
+  const attemptsOfDeadLetter = () =>
+    driver.machine
+      .peek(queueId(DEAD), { order: "all", after: 0, limit: 1 })
+      ?.messages[0]?.job?.attempts.map(({ number, isBeforeRedrive }) => [number, isBeforeRedrive]);
+  driver.send({});
+  fail();
+  expect(attemptsOfDeadLetter()).toEqual([[1, undefined]]);
+  // No time passes, so both attempts have the same number and the same time.
+  driver.retry(1);
+  fail();
+  expect(attemptsOfDeadLetter()).toEqual([
+    [1, mark],
+    [1, undefined],
+  ]);
+});

@@ -95,7 +95,7 @@ export const JOB_VIEW: Codec<JobView> = frozenStruct<JobView>({
   progress: text,
   keepsResult: bool,
   waitsForSlot: bool,
-  attempts: list(u8, struct({ number: u32, failedAtMs: u48, failure: text })),
+  attempts: list(u8, frozenStruct({ number: u32, failedAtMs: u48, failure: text })),
 });
 
 /** The reason why a ready message cannot be leased. */

@@ -12,7 +12,7 @@ import { assert } from "@kqueuey/base";
 import type { Key } from "../../format/keys.ts";
 import { KEY_WORDS } from "../../format/keys.ts";
 import { FIFO_GROUPS_MAX } from "../../format/limits.ts";
-import type { Job } from "../../format/messages/job-record.ts";
+import { type Job, redrivenJob } from "../../format/messages/job-record.ts";
 import { sizeOfClass } from "../../format/messages/size-class.ts";
 import type { DeadLetter } from "../../format/queues/attributes.ts";
 import type { Core } from "../../state/core.ts";
@@ -245,7 +245,8 @@ export function appendMovedMessage(
     page.setLease(position, { token: 0, leaseMs: 0, firstReceived: arrival.firstReceived, count });
   }
   if (arrival.failure !== "") storeFailure(core, page, position, arrival.failure);
-  const job = arrivingJob(core, queue, arrival.job);
+  const isRedriven = core.rules.marksRedrivenAttempts && origin.source === 0 && count === 0;
+  const job = arrivingJob(core, queue, isRedriven ? redrivenJob(arrival.job) : arrival.job);
   if (job !== undefined) attachJob(core, page, position, job);
   resumeJob(core, { page, position });
 }

@@ -9,7 +9,7 @@ import {
   POSITIONS_PER_MS,
   WAS_RUNNING,
 } from "../../format/history/history-record.ts";
-import type { Job } from "../../format/messages/job-record.ts";
+import { encodeAttempts, type Job } from "../../format/messages/job-record.ts";
 import { PRIORITIES } from "../../format/messages/message-options.ts";
 import type { Core } from "../../state/core.ts";
 import { MessageHistory } from "../../state/history/message-history.ts";
@@ -245,12 +245,7 @@ function writeJob(writer: ByteWriter, job: Job | undefined): void {
   writer.text(job.slot);
   writer.text(job.progress);
   writer.u8(Number(job.keepResultMs > 0));
-  writer.u8(job.attempts.length);
-  for (const { number, failedAtMs, failure } of job.attempts) {
-    writer.u32(number);
-    writer.u48(failedAtMs);
-    writer.text(failure);
-  }
+  encodeAttempts(writer, job.attempts);
 }
 
 /** The limits held before the last addition, so the work is proportional to the size of that addition. */

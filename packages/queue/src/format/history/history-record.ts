@@ -14,7 +14,7 @@
 import { ByteReader } from "@kqueuey/base";
 import type { EnvelopeOrigin } from "../envelopes/shown-record.ts";
 import type { QueueId, Sequence } from "../ids.ts";
-import type { Attempt } from "../messages/job-record.ts";
+import { type Attempt, attemptOf } from "../messages/job-record.ts";
 import { decodeChoice, PRIORITIES, type Priority } from "../messages/message-options.ts";
 import { decodeFlag } from "../queues/job-attributes.ts";
 
@@ -63,8 +63,6 @@ export interface HistoryRecord extends HistoryItem {
   readonly position: number;
   readonly sequence: number;
   readonly outcome: FinishOutcome;
-  /** Set if the message has been moved since it was sent, or has taken the position of another. */
-  readonly hasMoved?: true;
   /** Set if the message was cancelled, or reached the end of its retention period, during an attempt. */
   readonly wasRunning?: true;
   /** The runs in this queue that used no attempt. Both are absent if there were none. */
@@ -131,11 +129,12 @@ function readEnvelope(reader: ByteReader, item: HistoryItem): EnvelopeOrigin | u
 
 function readFields(reader: ByteReader, texts: readonly string[]): HistoryRecord {
   const item = readItem(reader);
-  const [position, sequence] = [reader.u53(), reader.varint()];
+  const position = reader.u53();
+  const sequence = reader.varint() || item.originSequence;
   const ending = readEnding(reader);
   return {
     position,
-    sequence: sequence || item.originSequence,
+    sequence,
     firstReceivedMs: reader.u48(),
     runMs: readRunMs(reader),
     worker: readText(reader, texts),
@@ -143,7 +142,6 @@ function readFields(reader: ByteReader, texts: readonly string[]): HistoryRecord
     job: decodeFlag(reader) ? readJob(reader) : undefined,
     ...item,
     ...ending,
-    ...(sequence > 0 && { hasMoved: true }),
   };
 }
 
@@ -188,10 +186,8 @@ function readJob(reader: ByteReader): FinishedJob {
     slot: reader.text(),
     progress: reader.text(),
     keepsResult: decodeFlag(reader),
-    attempts: Array.from({ length: reader.u8() }, () => ({
-      number: reader.u32(),
-      failedAtMs: reader.u48(),
-      failure: reader.text(),
-    })),
+    attempts: Array.from({ length: reader.u8() }, () =>
+      attemptOf(reader.u32(), reader.u48(), reader.text()),
+    ),
   };
 }

@@ -32,6 +32,8 @@ export interface Attempt {
   /** In wall-clock ms. */
   readonly failedAtMs: number;
   readonly failure: string;
+  /** Set if a redrive has since reset the message's receive count, from feature level 10. */
+  readonly isBeforeRedrive?: true;
 }
 
 /** A message that was sent with an acknowledgement, and has yet to reach its queue. */
@@ -135,6 +137,8 @@ const HAS_ORDER = 4;
 const CHANGES_QUEUE = 8;
 /** From feature level 9, this tag and a `SlotSend` can precede the last part. */
 const SLOT_SEND = 16;
+/** Added to the number of an attempt if `isBeforeRedrive` is set. */
+const IS_BEFORE_REDRIVE = 2 ** 31;
 
 /** Returns the record of a new message, or undefined if it needs none. */
 export function jobFor(options: JobOptions): Job | undefined {
@@ -152,6 +156,13 @@ export function carriedJob(job: Job | undefined): Job | undefined {
     return PRIORITY_ONLY[priority];
   const base = job.isUnique ? UNIQUE_JOB : PLAIN_JOB;
   return { ...base, priority, ttlMs, movedSlot, keepResultMs, owner: job.owner, attempts };
+}
+
+/** Returns the record of a message that a redrive has moved, so that the numbers of its attempts start again. */
+export function redrivenJob(job: Job | undefined): Job | undefined {
+  if (job === undefined || job.attempts.length === 0) return job;
+  const attempts = job.attempts.map((attempt): Attempt => ({ isBeforeRedrive: true, ...attempt }));
+  return { ...job, attempts };
 }
 
 /** Whether a moving message's record has options that only feature level 6 carries. */
@@ -216,10 +227,11 @@ function encodeMovedSlot(
   if (order !== undefined) encodeSendOrder(writer, order);
 }
 
-function encodeAttempts(writer: ByteWriter, attempts: readonly Attempt[]): void {
+/** Appends the failed attempts of a job record or of a history record. */
+export function encodeAttempts(writer: ByteWriter, attempts: readonly Attempt[]): void {
   writer.u8(attempts.length);
-  for (const { number, failedAtMs, failure } of attempts) {
-    writer.u32(number);
+  for (const { number, failedAtMs, failure, isBeforeRedrive } of attempts) {
+    writer.u32(isBeforeRedrive ? number + IS_BEFORE_REDRIVE : number);
     writer.u48(failedAtMs);
     writer.text(failure);
   }
@@ -272,11 +284,15 @@ function decodeAttempts(reader: ByteReader): Attempt[] {
   const count = reader.u8();
   if (count > ATTEMPTS_MAX) reader.fail();
   if (count === 0 || !reader.ok) return [];
-  return Array.from({ length: count }, () => ({
-    number: reader.u32(),
-    failedAtMs: reader.u48(),
-    failure: decodeShortText(reader),
-  }));
+  return Array.from({ length: count }, () =>
+    attemptOf(reader.u32(), reader.u48(), decodeShortText(reader)),
+  );
+}
+
+/** Builds an attempt from the fields that `encodeAttempts` has written. */
+export function attemptOf(stored: number, failedAtMs: number, failure: string): Attempt {
+  const attempt = { number: stored % IS_BEFORE_REDRIVE, failedAtMs, failure };
+  return stored < IS_BEFORE_REDRIVE ? attempt : { isBeforeRedrive: true, ...attempt };
 }
 
 function decodeLastPart(reader: ByteReader): Pick<Job, "followUp" | "movedSlot" | "sent"> {

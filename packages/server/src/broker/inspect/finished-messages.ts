@@ -21,7 +21,6 @@ import type {
 } from "../inspect-api.ts";
 import type { JobDetails } from "../job-types.ts";
 import { advanceCursor, parseCursor } from "./history-cursor.ts";
-import { markRedrive } from "./redriven-attempts.ts";
 
 type FinishedRecord = FinishedPage["records"][number];
 type Traces = FinishedPage["traces"];
@@ -171,8 +170,9 @@ export class FinishedMessages {
     const { worker, wasRunning = false, postponements = 0, interruptions = 0 } = record;
     const hasUncountedRuns = postponements + interruptions > 0;
     // Below feature level 10, the record's own worker is the only one that survives a change of leader.
-    const attempts = markRedrive(job?.attempts ?? [], record).map((attempt, at, all) => {
-      const isLast = at === all.length - 1 && attempt.number === receiveCount;
+    const attempts = (job?.attempts ?? []).map((attempt, at, all) => {
+      const isLast =
+        at === all.length - 1 && attempt.number === receiveCount && !attempt.isBeforeRedrive;
       const isOwn = isLast && !hasUncountedRuns && attempt.failedAtMs >= record.firstReceivedMs;
       return isOwn && worker !== "" ? { ...attempt, worker } : attempt;
     });

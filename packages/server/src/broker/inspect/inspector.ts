@@ -52,7 +52,6 @@ import { searchMessages } from "./message-search.ts";
 import { withWorkers } from "./message-workers.ts";
 import { type HolderPage, mergePeeks } from "./peek-pages.ts";
 import { listQueueStats, type QueueStatsDeps } from "./queue-stats.ts";
-import { markRedrive } from "./redriven-attempts.ts";
 
 const ORDERS: Readonly<Record<Exclude<PeekedState, "finished">, PeekOrder>> = {
   next: "next",
@@ -314,7 +313,7 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
 
   async #toPeekedMessage(
     context: CallContext,
-    { group, queueId }: QueueLocation,
+    { group }: QueueLocation,
     { view, record, bodyLength }: InspectedMessage,
     sources: SourceNames = new Map(),
   ): Promise<PeekedMessage> {
@@ -324,12 +323,6 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
     if (source !== undefined && !sources.has(source))
       sources.set(source, directory.nameAtLeader({ group, queueId: source }, context.signal));
     const publish = read?.topic?.followUp;
-    const hasMoved =
-      source !== undefined || view.originQueue !== queueId || view.originSequence !== view.sequence;
-    const job = view.job && {
-      ...view.job,
-      attempts: markRedrive(view.job.attempts, { hasMoved, ...view }),
-    };
     const { bytes: secret } = this.#calls.secret.get();
     return {
       ...this.#summarize(group, view),
@@ -349,7 +342,7 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
       publishId: publish && messageId(secret, asQueueId(publish.queue), sequence(publish.sequence)),
       isLost: read === undefined,
       lastFailure: view.failure === "" ? undefined : view.failure,
-      ...(job !== undefined && { job: this.#jobDetails(group, job) }),
+      ...(view.job !== undefined && { job: this.#jobDetails(group, view.job) }),
     };
   }
 
