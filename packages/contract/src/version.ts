@@ -147,12 +147,12 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 24,
-    schemas: "b56b8b137a5b6ba8",
+    schemas: "d56d63ca6aec5316",
     summary:
       "A retention that is off, lists of queues by retention, interruptions, " +
       "whether a subscription keeps its copies, the source in lists and cancellations of move tasks, " +
       "the maximum length, the time since an expiry and the audit queue in queue statistics, " +
-      "the runs of finished messages, cancelled holders, attempts before a redrive, " +
+      "the runs and omitted attributes of finished messages, cancelled holders, attempts before a redrive, " +
       "drained nodes and the scope of the access key in the status, " +
       "the removal of LookService.",
   },

@@ -315,6 +315,7 @@ function peekedOf(message: PeekedMessageMessage): PeekedMessage {
         ...(finished.wasRunning && { wasRunning: true }),
         ...(finished.postponements > 0 && { postponements: finished.postponements }),
         ...(finished.interruptions > 0 && { interruptions: finished.interruptions }),
+        ...(finished.omittedAttributes > 0 && { omittedAttributes: finished.omittedAttributes }),
       },
     }),
   };

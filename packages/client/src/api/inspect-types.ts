@@ -124,6 +124,8 @@ export interface PeekedMessage {
     readonly postponements?: number;
     /** How often a worker's shutdown interrupted the message without using an attempt. It is absent if it is 0. */
     readonly interruptions?: number;
+    /** How many attributes the record lacks, because it keeps at most 512 bytes of them. It is absent if it is 0. */
+    readonly omittedAttributes?: number;
   };
 }
 

@@ -41,3 +41,15 @@ test("message show does not save the part of a body that the history keeps as if
   expect((await t.run("message", "show", "q", messageId, "--output", file)).err).toContain(reason);
   expect(existsSync(file)).toBe(false);
 });
+
+test("message show counts the attributes that the history has not kept", async () => {
+  const t = setUp();
+  const client = await t.client("q");
+  await t.run("queue", "set", "q", "--history", "1h");
+  const attributes = { small: "a", large: "x".repeat(600) };
+  const { messageId } = await client.queue("q").send({ body: "job", attributes });
+  await t.run("message", "cancel", "q", messageId);
+  expect((await t.run("message", "show", "q", messageId)).out).toMatch(
+    /attribute small +a\nother attributes +1 did not fit into the history\n/,
+  );
+});

@@ -101,6 +101,7 @@ export function contentPairs(message: PeekedMessage): readonly Pair[] {
     ...Object.entries(attributes).map(
       ([name, value]): Pair => [`attribute ${name}`, formatValue(value)],
     ),
+    ["other attributes", describeOmitted(message)],
     ["body", isLost ? bodyPreview(message) : formatValue(text ?? body)],
     ["incomplete", isLost ? undefined : whyIncomplete(message)],
   ]);
@@ -114,6 +115,11 @@ function whyIncomplete({ isLost, body, bodyLength }: PeekedMessage): string | un
   if (isLost) return "the body is lost: see `kqueuey cluster lost`";
   if (body.length === bodyLength) return undefined;
   return `the history keeps only ${formatCount(body.length)} of the body's ${formatCount(bodyLength)} bytes`;
+}
+
+function describeOmitted({ finished }: PeekedMessage): string | undefined {
+  const count = finished?.omittedAttributes;
+  return count === undefined ? undefined : `${formatCount(count)} did not fit into the history`;
 }
 
 function wholeBody(message: PeekedMessage): Uint8Array {

@@ -188,6 +188,7 @@ export function toPeekedMessage(
     job: message.job && toJobDetails(message.job),
     finished: finished && {
       ...finished,
+      omittedAttributes: message.omittedAttributes ?? 0,
       finishedAtMs: BigInt(finished.finishedAtMs),
       waitMs: BigInt(finished.waitMs),
       runMs: finished.runMs === undefined ? undefined : BigInt(finished.runMs),
