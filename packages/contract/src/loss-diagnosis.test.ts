@@ -24,6 +24,7 @@ test.each([
   ["a deletion in a paused queue", { ...DELETING, isPaused: true }, "retention"],
   ["a deletion in the audit queue", { ...DELETING, isAuditQueue: true }, undefined],
   ["a deletion of dead letters", { ...DELETING, queue: "q.dead" }, undefined],
+  ["a deletion in a named dead-letter queue", { ...DELETING, isDeadLetterQueue: true }, undefined],
   ["nine tenths of the maximum", { maxMessages: 100, delayed: 89, inFlight: 1 }, "full"],
   ["less than nine tenths of the maximum", { maxMessages: 100, delayed: 89 }, undefined],
   ["a full queue behind a rate limit", { ...LIMITED, maxMessages: 5 }, "full"],

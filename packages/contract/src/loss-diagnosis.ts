@@ -59,12 +59,13 @@ function checkLength(evidence: Evidence): Verdict {
   };
 }
 
-/** The audit queue is meant to keep its records only for its retention period. */
+/** The audit queue and a dead-letter queue are meant to keep their messages only for their retention period. */
 function hasRecentDeletions({
   lastExpiredAgoMs = Infinity,
-  isAuditQueue,
+  isAuditQueue = false,
+  isDeadLetterQueue = false,
 }: DiagnosedStats): boolean {
-  return lastExpiredAgoMs < RECENT_MS && isAuditQueue !== true;
+  return lastExpiredAgoMs < RECENT_MS && !isAuditQueue && !isDeadLetterQueue;
 }
 
 function isFull(stats: DiagnosedStats): boolean {

@@ -78,8 +78,7 @@ export function mayNeedDiagnosis(stats: DiagnosedStats): boolean {
 
 /**
  * Returns the diagnosis, or undefined if nothing is wrong. `messages` are the results of `peeksForDiagnosis`. Without
- * them or `list`, it says what the other evidence supports. The statistics do not identify a named dead-letter queue,
- * for which the caller should discard `no_worker` and `retention`.
+ * them or `list`, it says what the other evidence supports.
  */
 export function diagnoseQueue(
   stats: DiagnosedStats,
@@ -96,8 +95,9 @@ export function diagnoseQueue(
   const queue = nameOf(stats);
   const evidence = { ...stats, queue, isAuditQueue, work, messages, live, running, waiting };
   const found = findCause(evidence);
-  // Nothing has to consume the audit queue, which keeps its records for its retention period.
-  const backlog = isAuditQueue && found?.kind === "no_worker" ? undefined : found;
+  // Nothing has to consume the audit queue or a dead-letter queue.
+  const needsNoWorker = isAuditQueue || stats.isDeadLetterQueue;
+  const backlog = needsNoWorker && found?.kind === "no_worker" ? undefined : found;
   const cause = checkLoss(evidence, backlog) ?? backlog;
   if (cause === undefined || !stats.recentExpiries) return cause;
   return {

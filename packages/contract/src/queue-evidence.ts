@@ -16,6 +16,8 @@ export type DiagnosedStats = Omit<Backlog, "queue"> & {
   readonly lastExpiredAgoMs?: Milliseconds | undefined;
   readonly maxMessages?: number | undefined;
   readonly isAuditQueue?: boolean | undefined;
+  /** Set by a caller that knows the queue to be a named dead-letter queue. The statistics do not say so. */
+  readonly isDeadLetterQueue?: boolean | undefined;
   readonly deadLetters?: number | undefined;
   readonly deadLetterQueue?: string | undefined;
 } & ({ readonly queue: string } | { readonly name: string });

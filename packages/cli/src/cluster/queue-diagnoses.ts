@@ -23,7 +23,13 @@ export async function diagnoseQueues(
   rows: readonly QueueRow[],
   signal: AbortSignal,
 ): Promise<Diagnoses & { readonly unblocked: ReadonlySet<string> }> {
+  const named = new Set(
+    rows.flatMap(({ name, deadLetterQueue = name }) =>
+      deadLetterQueue === name ? [] : deadLetterQueue,
+    ),
+  );
   const suspects = rows
+    .map((row) => ({ ...row, isDeadLetterQueue: named.has(row.name) }))
     .filter(mayNeedDiagnosis)
     .sort((a, b) => urgencyOf(b) - urgencyOf(a) || b.available - a.available);
   let unexamined = Math.max(0, suspects.length - BACKLOGS_EXAMINED_MAX);
@@ -50,10 +56,10 @@ function urgencyOf(row: QueueRow): number {
   return deletedPerSecond > 0 ? 0 : 1 + Math.sign(inFlight + workers + recentFailures);
 }
 
-/** Diagnoses one queue. It is normal for a dead-letter queue to have no worker, and to let its messages expire. */
+/** Diagnoses one queue. If its first message is read, that overrides `isDeadLetterQueue`. */
 export async function diagnoseRow(
   client: ClusterClient,
-  row: QueueRow,
+  row: QueueRow & { readonly isDeadLetterQueue: boolean },
   list: WorkerList | undefined,
   signal: AbortSignal,
 ): Promise<{ readonly diagnosis: QueueDiagnosis | undefined; readonly isBlocked: boolean }> {
@@ -70,12 +76,11 @@ export async function diagnoseRow(
     ),
   ).then((pages) => pages.flatMap((page) => page.messages), ignoreUnlessCancelled);
   const evidence = messages?.map(evidenceOf);
-  const diagnosis = diagnoseQueue(row, list, evidence);
-  const isStore =
-    (diagnosis?.kind === "no_worker" || diagnosis?.kind === "retention") &&
-    listCommandOf(messages?.[0]) !== undefined;
+  const first = messages?.[0];
+  const isDeadLetterQueue =
+    first === undefined ? row.isDeadLetterQueue : listCommandOf(first) !== undefined;
   return {
-    diagnosis: isStore ? undefined : diagnosis,
+    diagnosis: diagnoseQueue({ ...row, isDeadLetterQueue }, list, evidence),
     isBlocked: isGroupBlocked(row, list, evidence),
   };
 }

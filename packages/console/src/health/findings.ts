@@ -202,7 +202,11 @@ function queueFinding(
     };
   }
   const { value, peeked } = workers.get(queue) ?? {};
-  const diagnosis = diagnoseQueue(stats, value, peeked?.messages);
+  const diagnosis = diagnoseQueue(
+    { ...stats, isDeadLetterQueue: holdsDeadLetters },
+    value,
+    peeked?.messages,
+  );
   // The statistics of a group that advances look like those of a blocked one, so wait for the other evidence.
   if (diagnosis === undefined || (diagnosis.kind === "blocked" && !workers.has(queue)))
     return undefined;

@@ -1,6 +1,8 @@
 /** The part of `kqueuey queue show` that needs the `inspect` right: the workers, diagnosis and history's reach. */
 import type { ClusterClient, PeekedPage, QueueDescription, WorkerList } from "@kqueuey/client";
-import { mayNeedDiagnosis, type QueueDiagnosis } from "@kqueuey/contract";
+import { readerOf } from "@kqueuey/client/internal";
+import { isNamedAsDeadLetterQueue } from "@kqueuey/client/shared";
+import { isLosingJobs, mayNeedDiagnosis, type QueueDiagnosis } from "@kqueuey/contract";
 import { diagnoseRow } from "../../cluster/queue-diagnoses.ts";
 import { ignoreUnlessCancelled } from "../../cluster/queue-stats.ts";
 import type { QueueRow } from "../../render/dead-letters.ts";
@@ -43,8 +45,24 @@ export async function readActivity(
   // The estimate for a partitioned queue can miss workers that use different partitions.
   const count =
     workerList === undefined ? workers : Math.max(workers ?? 0, workerList.workers.length);
-  const diagnosis = stats && (await diagnoseRow(client, stats, workerList, signal)).diagnosis;
+  const diagnosis = stats && (await diagnose(client, stats, workerList, signal));
   return { workers: count, workerList, diagnosis, history: page?.history };
+}
+
+/** The search for the sources of a dead-letter queue lists all queues, so it is made only to explain a loss. */
+async function diagnose(
+  client: ClusterClient,
+  stats: QueueRow,
+  workerList: WorkerList | undefined,
+  signal: AbortSignal,
+): Promise<QueueDiagnosis | undefined> {
+  const isNamed =
+    isLosingJobs(stats) &&
+    (await isNamedAsDeadLetterQueue(readerOf(client, signal), stats.name).catch(
+      ignoreUnlessCancelled,
+    ));
+  const row = { ...stats, isDeadLetterQueue: isNamed === true };
+  return (await diagnoseRow(client, row, workerList, signal)).diagnosis;
 }
 
 /** Returns the row with the number of workers. */

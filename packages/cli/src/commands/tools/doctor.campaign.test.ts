@@ -174,6 +174,21 @@ test("doctor reports what a retention has deleted for 15 minutes, also in an emp
   expect((await t.run("doctor")).out).not.toContain("exports");
 });
 
+test("the retention of a named dead-letter queue needs no attention, even once that queue is empty", async () => {
+  const t = setUp();
+  t.spy.stubStatus([{}]);
+  const client = await t.client();
+  await client.createQueue("failed", { attributes: { retentionMs: 60_000 } });
+  await t.run("queue", "create", "mail", "--dead-letter-queue", "failed", "--attempts", "1");
+  await client.queue("mail").send("a");
+  await client.queue("mail").receive({ visibilityTimeoutMs: 1_000 });
+  await (await t.cluster()).advance("2m");
+  const { queues } = await client.listQueueStats();
+  expect(queues.find(({ name }) => name === "failed")?.expired).toBe(1);
+  expect((await t.run("doctor")).out).not.toContain("retention period deletes");
+  expect((await t.run("queue", "show", "failed")).out).not.toContain("retention period deletes");
+});
+
 test("doctor shows the last error of a job that keeps failing without a limit on attempts", async () => {
   const t = setUp();
   t.spy.stubStatus([{}]);
