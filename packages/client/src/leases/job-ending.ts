@@ -27,7 +27,10 @@ export type HandlerEnd =
 /** Why a worker has aborted a handler. */
 export type AbortCause = "stop" | "lostLease" | "timeout" | "cancellation";
 
-/** What a worker knows about a running job. In a batch, the abort and the signal are those of the call. */
+/**
+ * What a worker knows about a running job. In a batch, `isUnfinished` gets the abort and the signal of the call, but
+ * `actionFor` gets the job's own abort, so that a cancellation uses no attempt of the other jobs.
+ */
 export interface JobFacts {
   /** The cause of the first abort, if there was one. */
   readonly abortCause: AbortCause | undefined;
