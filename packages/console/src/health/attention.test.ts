@@ -56,3 +56,17 @@ test("a full queue is diagnosed although its messages are young, and an isolated
   expect(lists.failures.map(({ queue }) => queue)).toEqual(["large", "small"]);
   expect(lists.suspects.map(({ queue }) => queue)).toEqual(["large", "capped"]);
 });
+
+test("the retention of a named dead-letter queue is not a loss of jobs", () => {
+  const expiring = { expired: 3n, lastExpiredAgoMs: 1_000n };
+  const { suspects } = attentionOf({
+    oldest: statsOf(
+      { queue: "orders", deadLetterQueue: "failed", ...expiring },
+      { queue: "failed", ...expiring },
+    ),
+    failing: [],
+    managed: [],
+    backlogs: { urgent: [], omitted: 0, deadLetterQueues: new Set() },
+  });
+  expect(suspects.map(({ queue }) => queue)).toEqual(["orders"]);
+});

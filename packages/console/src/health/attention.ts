@@ -57,7 +57,7 @@ export function attentionOf({ oldest, failing, managed, backlogs }: AttentionSou
       .filter(({ total }) => total > 0)
       .sort((a, b) => b.total - a.total),
     suspects: known
-      .filter(mayNeedDiagnosis)
+      .filter((stats) => mayNeedDiagnosis({ ...stats, isDeadLetterQueue: isHolder(stats) }))
       .filter((stats) => urgent.has(stats.queue) || diagnoseBacklog(stats) === undefined)
       .filter((stats) => !isHolder(stats) || diagnoseBacklog(stats) !== "unconsumed")
       .sort((a, b) => b.recentFailures - a.recentFailures || b.inFlight - a.inFlight),

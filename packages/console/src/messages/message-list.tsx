@@ -12,7 +12,7 @@ import { type ReactNode, useState } from "react";
 import { failureOf } from "../api/dead-letter.ts";
 import { Fact } from "../components/fact.tsx";
 import { Link } from "../components/link.tsx";
-import { duration, excerpt, plural, timestamp } from "../text/format.ts";
+import { count, duration, excerpt, plural, timestamp } from "../text/format.ts";
 import { AttemptList } from "./attempt-list.tsx";
 import { AttributeFacts } from "./attribute-facts.tsx";
 import { describeAttempts, describeRun, outcomeOf } from "./finished.ts";
@@ -151,6 +151,7 @@ export function stateOf({ state, remainingMs, finished, heldBy }: PeekedMessage)
 /** Shows a message's metadata and attributes. */
 export function MessageFacts({ message }: { readonly message: PeekedMessage }): ReactNode {
   const { attributes, groupId, deduplicationId, deadLetterSource, traceHeader, sender } = message;
+  const omitted = message.finished?.omittedAttributes ?? 0;
   const isNamed = sender !== "" && sender !== "anonymous";
   const facts: (readonly [string, ReactNode])[] = [
     ["Id", <code key="id">{message.messageId}</code>],
@@ -181,6 +182,9 @@ export function MessageFacts({ message }: { readonly message: PeekedMessage }): 
         </Fact>
       ))}
       <AttributeFacts attributes={attributes} />
+      {omitted > 0 && (
+        <Fact name="Other attributes">{count(omitted)} did not fit into the history</Fact>
+      )}
     </dl>
   );
 }
