@@ -303,7 +303,12 @@ describe("job control in the console", () => {
     const queue = "charted";
     await api("QueueService/CreateQueue", { queue });
     const page = await open("/queues");
-    // The node has not run for an hour, so older samples are put in front of its response.
+    // The queue has not existed for an hour, so its creation is dated back, and older samples are added.
+    await page.route("**/DescribeQueue", async (route) => {
+      const real = await api("QueueService/DescribeQueue", route.request().postDataJSON());
+      const createdAtMs = String(Date.now() - 7_200_000);
+      await route.fulfill({ json: Object.assign({}, real, { createdAtMs }) });
+    });
     await page.route("**/GetQueueHistory", async (route) => {
       const real = await api("InspectService/GetQueueHistory", route.request().postDataJSON());
       const older = Array.from({ length: 120 }, (_, index) => ({
