@@ -51,6 +51,7 @@ test("without a leader, cluster status prints null and only --check fails", asyn
 test.each([
   ["certificate.ends", 0],
   ["certificate.expired", 4],
+  ["replica.behind", 4],
 ])("with the condition %s, --check exits with %d", async (condition, code) => {
   const t = setUp({ outIsTerminal: false });
   t.spy.stubStatus([{ conditions: [condition] }]);

@@ -36,7 +36,7 @@ export function addClusterStatus(parent: Command, context: CliContext): void {
     )
     .option(
       "--check",
-      `exit with ${EXIT_CODE.unavailable} unless all nodes are healthy, no certificate has expired, and every queue has a leader`,
+      `exit with ${EXIT_CODE.unavailable} unless all nodes are healthy and caught up, no certificate has expired, and every queue has a leader`,
     );
   addClusterOptions(command, [
     "kqueuey cluster status",
@@ -60,6 +60,8 @@ function isHealthy({ leader, nodes, groups = [] }: ClusterStatus): boolean {
   const hasLeaders = groups.every((group) => group.isFounding || group.leader !== undefined);
   // Established connections outlive a certificate, so its node can look healthy although new connections fail.
   if (nodes.some(({ conditions }) => conditions.includes("certificate.expired"))) return false;
+  // Scripts restart the next node once this check passes, which would stall the groups of a node that is behind.
+  if (nodes.some(({ conditions }) => conditions.includes("replica.behind"))) return false;
   return leader !== undefined && hasLeaders && nodes.every(({ healthy }) => healthy);
 }
 
