@@ -280,6 +280,7 @@ export const QUEUE_ATTRIBUTES: { readonly [Name in AttributeName]: AttributeRow<
     flag: "--history",
     help: "keep a record of each finished message: 1s to 30d",
     label: "History",
-    description: "How long the record of each finished message is kept.",
+    description:
+      "How long the record of each finished message is kept. A shorter period, or none, deletes the older records.",
   },
 };

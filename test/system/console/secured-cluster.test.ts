@@ -127,7 +127,7 @@ describe("verdicts", () => {
   test("the only survivor says that nothing works, and marks its figures as stale", async () => {
     await createQueue("stranded", 1);
     const page = await open("");
-    await page.getByText("No attempt has failed recently.").waitFor();
+    await page.getByText("No queue has more than isolated failures.").waitFor();
     await Promise.all([cluster.kill(2), cluster.kill(3)]);
     const banner = page.locator(".connection");
     await banner.getByText("Nothing can be sent or received").waitFor();

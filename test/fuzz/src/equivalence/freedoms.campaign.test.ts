@@ -100,7 +100,7 @@ test("the order of messages counts only within a message group of a FIFO queue",
 test("only a cluster with restarts may forget why a message is gone, and it gives no other reason", () => {
   const known = { text: "gone: its time to live ended" };
   const unknown = {
-    text: "gone: it was deleted, its retention period expired, or it was never in this queue",
+    text: "gone: it was deleted or redriven, its retention period expired, or it was never in this queue",
   };
   const restarts = { layout: FAILING };
   expect(differenceOf(known, unknown, restarts)).toBeUndefined();

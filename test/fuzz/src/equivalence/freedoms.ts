@@ -45,7 +45,7 @@ const AGE_ERROR_MS_MAX = 2_000;
 const SLACK_MS = 50;
 /** How an explanation begins if the replica does not know why a message is gone. */
 const UNKNOWN_FATE =
-  "gone: it was deleted, its retention period expired, or it was never in this queue";
+  "gone: it was deleted or redriven, its retention period expired, or it was never in this queue";
 
 /** Returns the function that says whether a field may have different values on the reference and in a run. */
 export function toleranceOf(conditions: RunConditions): Tolerance {

@@ -82,7 +82,7 @@ describe("buildExplanation", () => {
       textOf({ deadLetterQueue: "dead" }),
       textOf({ deadLetterQueue: "dead" }, { receiveCount: 1, lastFailure: "a time-out" }),
     ]).toEqual([
-      "gone: gone: it was deleted, its retention period expired, or it was never in this queue",
+      "gone: gone: it was deleted or redriven, its retention period expired, or it was never in this queue",
       "moving: being moved to another queue",
       "in_flight: leased to a worker for 14 s more, on attempt 2",
       "in_flight: leased to a worker for less than a second more, on attempt 1",

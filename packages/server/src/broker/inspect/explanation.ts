@@ -74,7 +74,8 @@ const GONE = {
   "ttl-expired": "gone: its time to live ended before a worker had processed it",
   removed:
     "gone: it was acknowledged, cancelled, replaced, purged or moved to another queue; it did not expire here",
-  unknown: "gone: it was deleted, its retention period expired, or it was never in this queue",
+  unknown:
+    "gone: it was deleted or redriven, its retention period expired, or it was never in this queue",
 } as const;
 
 const COPY_HINT =
