@@ -1,6 +1,10 @@
 /** The read-only views of job control: counts, results and schedules. */
 
-import { messagesOfKey, wasCancelledBefore } from "../apply/dedup/cancelled-keys.ts";
+import {
+  hasRecordOfKey,
+  messagesOfKey,
+  wasCancelledBefore,
+} from "../apply/dedup/cancelled-keys.ts";
 import { importsOfKey } from "../apply/dedup/imported-keys.ts";
 import { isNearLimit, queueAllowance } from "../apply/limits/delivery-limits.ts";
 import { findOccupant, newestInSlot } from "../apply/messages/slot-precedence.ts";
@@ -19,6 +23,7 @@ import { idOf, idOfMoved, locate } from "../state/message-location.ts";
 import type { QueueState } from "../state/queue.ts";
 import type { EndedMessage } from "../state/queue-jobs.ts";
 import type { JobEventCounts } from "../state/statistics/job-events.ts";
+import { type SequenceRange, unindexedRanges } from "./messages/unindexed-keys.ts";
 import { growsSchedules, type JobMemory, measureJobMemory } from "./queues/job-memory.ts";
 import { type RunnableJobs, viewRunnable } from "./queues/runnable-view.ts";
 import type { ResultView } from "./results/result-view.ts";
@@ -236,6 +241,14 @@ export class JobsView {
     return importsOfKey(this.#core, queue, keyHash).concat(
       messagesOfKey(this.#core, queue, keyHash),
     );
+  }
+
+  /** After `messagesOfKey` has found nothing, returns the messages that may have the key, or undefined if any may. */
+  unindexedRanges(queueId: QueueId, keyHash: Uint8Array): readonly SequenceRange[] | undefined {
+    const queue = this.#core.queues.get(queueId);
+    // A job that was cancelled while it ran stays in the queue, even if its key has been released since.
+    if (queue === undefined || hasRecordOfKey(this.#core, queue, keyHash)) return undefined;
+    return unindexedRanges(this.#core, queue);
   }
 
   /** Returns the messages that keep a result and may have ended since the last call. Call it after every entry. */

@@ -13,6 +13,7 @@ import type {
   QueueStats,
   ResendOptions,
   Sequence,
+  SequenceRange,
   StoredMessage,
 } from "@kqueuey/queue";
 import type { TopicReport, TopicSelection } from "./topic-report.ts";
@@ -336,5 +337,10 @@ export type InspectResult =
     }
   | { readonly kind: "fates"; readonly fates: string }
   // The queries `cancelled`, `keyed` and `slot` have this result too.
-  | { readonly kind: "results"; readonly messages: readonly StoredMessage[] }
+  | {
+      readonly kind: "results";
+      readonly messages: readonly StoredMessage[];
+      /** If `keyed` has found nothing, the messages that may have the key nevertheless. If absent, any message may. */
+      readonly unindexed?: readonly SequenceRange[];
+    }
   | ({ readonly kind: "history" } & GroupSamples);

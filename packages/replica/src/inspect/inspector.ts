@@ -154,8 +154,10 @@ export class Inspector {
       case "fates":
         respond({ kind: "fates", fates: this.#deps.machine().partitions.fates(query.queueId) });
         return;
-      case "cancelled":
       case "keyed":
+        respond(this.#lookUpKey(query));
+        return;
+      case "cancelled":
       case "slot":
       case "results":
         respond({ kind: "results", messages: this.#findJobs(query) });
@@ -172,11 +174,17 @@ export class Inspector {
     }
   }
 
+  #lookUpKey({ queueId, keyHash }: Extract<InspectQuery, { kind: "keyed" }>): InspectResult {
+    const { jobs } = this.#deps.machine();
+    const messages = jobs.messagesOfKey(queueId, keyHash);
+    const unindexed = messages.length === 0 ? jobs.unindexedRanges(queueId, keyHash) : undefined;
+    return { kind: "results", messages, ...(unindexed && { unindexed }) };
+  }
+
   #findJobs(
-    query: Extract<InspectQuery, { kind: "cancelled" | "keyed" | "slot" | "results" }>,
+    query: Extract<InspectQuery, { kind: "cancelled" | "slot" | "results" }>,
   ): readonly StoredMessage[] {
     const { jobs } = this.#deps.machine();
-    if (query.kind === "keyed") return jobs.messagesOfKey(query.queueId, query.keyHash);
     if (query.kind === "slot")
       return jobs.messagesOfSlot(query.queueId, query.slot, query.hasEnded);
     if (query.kind === "cancelled")

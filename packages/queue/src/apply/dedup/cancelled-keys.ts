@@ -65,3 +65,15 @@ export function messagesOfKey(
     return (record && messageOfRecord(record)) ?? [];
   });
 }
+
+/** Whether a standard queue or partition has any record of a deduplication key, even one that a release has hidden. */
+export function hasRecordOfKey(
+  { requests }: Core,
+  queue: QueueState,
+  keyHash: Uint8Array,
+): boolean {
+  return sendHashesOf(keyHash).some((hash) => {
+    const stored = hashAtPartition(hash, queue.publicId, queue.id);
+    return (requests.orderOf(stored) ?? requests.archive.find(stored)) !== undefined;
+  });
+}

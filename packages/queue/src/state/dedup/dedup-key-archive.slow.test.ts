@@ -156,3 +156,14 @@ test("an eviction ends without a loss if an expired hour makes enough room", () 
   expect(keys.evict(2 * DAY_MS)).toBe(false);
   expect([keys.evicted, [...keys.periods()].length]).toEqual([0, 1]);
 });
+
+test("an eviction counts as a loss only for its queue, and an expiry for all queues", () => {
+  const keys = createKeyArchive();
+  keys.add(minute(0, 0, 1_000, (n) => (n === 0 ? 2 : 1)));
+  keys.add({ ...minute(MINUTE_MS, 1_000, 2_000, () => 1), endedAt: DAY_MS });
+  keys.beginEviction(100);
+  while (keys.continueEviction());
+  expect([keys.lostUntil(1), keys.lostUntil(2)]).toEqual([MINUTE_MS, Number.NEGATIVE_INFINITY]);
+  keys.evict(2 * DAY_MS);
+  expect([keys.lostUntil(1), keys.lostUntil(2)]).toEqual([2 * MINUTE_MS, 2 * MINUTE_MS]);
+});

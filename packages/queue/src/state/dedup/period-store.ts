@@ -6,6 +6,7 @@
  * compacts each affected segment into a new one in small steps. The old segment serves lookups until it is replaced.
  */
 import { ByteReader, ByteWriter } from "@kqueuey/base";
+import { IDEMPOTENCY_WINDOW_MS } from "../../format/limits.ts";
 import { ArchiveSegment, type Lifetime } from "./archive-segment.ts";
 import {
   type ArchivedPeriod,
@@ -39,6 +40,10 @@ export class PeriodStore {
   readonly #segments: ArchiveSegment[] = [];
   #eviction: Steps | undefined;
   #evicted = 0;
+  /** The cluster time up to which records of any queue may be missing. */
+  #lostUntil = Number.NEGATIVE_INFINITY;
+  /** The later times of the queues that have had records evicted. */
+  readonly #evictedUntil = new Map<number, number>();
 
   constructor(bytesMax: number, lifetimeOf: (period: TimeRange) => Lifetime) {
     this.#bytesMax = bytesMax;
@@ -67,6 +72,18 @@ export class PeriodStore {
   /** The number of records that were evicted because of the size limit. */
   get evicted(): number {
     return this.#evicted;
+  }
+
+  /** Returns the cluster time after which none of a queue's records is missing. */
+  lostUntil(queue: number): number {
+    return Math.max(this.#lostUntil, this.#evictedUntil.get(queue) ?? Number.NEGATIVE_INFINITY);
+  }
+
+  /** Notes that records from this period or before it may be missing. */
+  recordLoss(period: TimeRange): void {
+    this.#lostUntil = Math.max(this.#lostUntil, latestRecordTime(period));
+    for (const [queue, time] of this.#evictedUntil)
+      if (time <= this.#lostUntil) this.#evictedUntil.delete(queue);
   }
 
   /** Yields the complete periods, oldest segment first. */
@@ -109,6 +126,7 @@ export class PeriodStore {
   remove(startedAt: number): void {
     const at = this.#segments.findIndex(({ lifetime }) => lifetime.startedAt === startedAt);
     if (at < 0) return;
+    for (const period of this.#segments[at]?.periods ?? []) this.recordLoss(period);
     this.#segments.splice(at, 1);
     // The quotas of a running eviction count the removed records, so they could take a queue below its share.
     this.#eviction = undefined;
@@ -182,6 +200,9 @@ export class PeriodStore {
     const periods = sources.flatMap((source) => source.periods);
     let evicted = 0;
     for (const period of periods.sort((a, b) => a.startedAt - b.startedAt)) {
+      // A queue that has a quota left loses records of this period or of a later one.
+      for (const queue of quotas.keys())
+        this.#evictedUntil.set(queue, Math.max(this.lostUntil(queue), latestRecordTime(period)));
       const { chunks, dropped } = yield* filterChunks(period.chunks, quotas);
       evicted += dropped;
       for (const chunk of chunks) compacted.openIndex().append(chunk);
@@ -193,6 +214,11 @@ export class PeriodStore {
     this.#segments.splice(first, sources.length, ...replacement);
     this.#evicted += evicted;
   }
+}
+
+/** In an idle Raft group, a period ends long after it has stopped accepting records. */
+function latestRecordTime({ startedAt, endedAt }: TimeRange): number {
+  return Math.min(endedAt, startedAt + IDEMPOTENCY_WINDOW_MS);
 }
 
 /**

@@ -95,6 +95,20 @@ export class RequestArchive {
     return { calls: this.#calls.evicted + this.#skippedEvicted, keys: this.#keys.evicted };
   }
 
+  /** Returns the cluster time after which the ledger or this archive has every deduplication key of a queue. */
+  keysLostUntil(queue: number): number {
+    return this.#keys.lostUntil(queue);
+  }
+
+  /**
+   * Starts the archive of a loaded checkpoint with the ledger's oldest period. Earlier periods may be restored, but
+   * nothing shows whether all of them arrive, or what was evicted from them.
+   */
+  startFrom(oldest: ClosedPeriod): void {
+    this.#keys.recordLoss({ startedAt: oldest.startedAt, endedAt: oldest.startedAt });
+    this.beginArchiving(oldest);
+  }
+
   /** Returns a command's retry record, or undefined if it is unknown or the command is safe to repeat. */
   find(hash: Uint8Array, isHidden?: RecordFilter): Uint8Array | undefined {
     for (const { from } of this.#pending) {
@@ -135,6 +149,8 @@ export class RequestArchive {
     const calls: Destination = { of: "calls", chunks: [], segment: this.#calls.begin(from) };
     const keys: Destination = { of: "keys", chunks: [], segment: undefined };
     const hasKeys = this.#keys.has(from.startedAt);
+    // The restored copy is kept, although records may have been evicted from it.
+    if (hasKeys) this.#keys.recordLoss(from);
     const append = (store: PeriodStore, to: Destination, chunk: Uint8Array): void => {
       to.segment ??= store.begin(from);
       to.segment.openIndex().append(chunk);

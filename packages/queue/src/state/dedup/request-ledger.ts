@@ -264,7 +264,7 @@ export class RequestLedger {
     this.#currentFrom = reader.u53();
     if (reader.u53() !== RESERVED_HEADER_FIELD) reader.fail();
     this.#previous.endedAt = this.#current.startedAt;
-    this.archive.beginArchiving(this.#previous);
+    this.archive.startFrom(this.#previous);
   }
 
   /**
