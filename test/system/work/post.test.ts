@@ -214,6 +214,40 @@ test.each([429, 503])("the worker pauses while every response is a %d", async (r
   expect(await deadLetters()).toEqual({});
 });
 
+test.each([
+  ["single jobs", []],
+  ["batches", ["--batch", "10"]],
+])("429s for %s of one group hold that group, and another group's job runs", async (_, flags) => {
+  const { client, queue, work } = await prepareWork(await cluster());
+  const app = await startApplication((text, response) =>
+    response.writeHead(text.includes("unlimited") ? 204 : 429, { "Retry-After": "600" }).end(),
+  );
+  const backlog = Array.from({ length: 2_000 }, () => ({ body: "page", groupId: "throttled" }));
+  await queue.sendBatch(backlog);
+  const last = (await queue.send({ body: "last", groupId: "throttled" })).messageId;
+  const worker = await work([...app.post, ...flags]);
+  await until(async () => /\bhold\b/.test((await client.explainMessage(queue.name, last)).text), {
+    what: "the group to be on hold",
+  });
+  await queue.call({ body: "unlimited", groupId: "other" });
+  expect(worker.output).not.toContain("is unavailable");
+});
+
+test.each([
+  [429, 10],
+  [503, 1],
+])(
+  "the worker pauses while every response is a %d (message groups: %d)",
+  async (status, groups) => {
+    const { queue, work } = await prepareWork(await cluster());
+    const app = await startApplication((_, response) => response.writeHead(status).end());
+    await queue.sendBatch(
+      Array.from({ length: 300 }, (_, at) => ({ body: "a", groupId: `${at % groups}` })),
+    );
+    await printed(await work(app.post), `every job with HTTP ${status}`);
+  },
+);
+
 /** The long wait ensures that the first batch has all three jobs. */
 const BATCH_OF_THREE = ["--batch", "3", "--batch-wait", "10s", "--concurrency", "1"];
 

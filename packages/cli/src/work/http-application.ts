@@ -14,7 +14,7 @@ import {
   Unavailable,
 } from "./application.ts";
 import { BrokenConnections } from "./broken-connections.ts";
-import { HttpBackoff } from "./http-backoff.ts";
+import { HttpBackoff, type PostedJobs } from "./http-backoff.ts";
 import { BrokenConnection, HttpEndpoint, type Post, type PostResponse } from "./http-endpoint.ts";
 import { appendJobHeaders, LARGE_ATTRIBUTES_ADVICE } from "./job-metadata.ts";
 import { type JobOutput, parseResponseBody } from "./job-output.ts";
@@ -82,16 +82,15 @@ export class HttpApplication implements Application, BatchApplication {
     const attributeBytes = appendJobHeaders(headers, message);
     const post = { headers, body, signal };
     const response = await (attributeBytes > SAFE_ATTRIBUTES_BYTES_MAX
-      ? this.#postLargeHeaders(post, attributeBytes)
-      : this.#post([message.id], post));
+      ? this.#postLargeHeaders(message, post, attributeBytes)
+      : this.#post([message], post));
     return parseResponseBody(response.body);
   }
 
   async runBatch({ queue, messages, body }: Batch, signal: AbortSignal): Promise<BatchResponse> {
     const headers = [...this.#headers, "Content-Length", `${body.length}`, "KQueuey-Queue", queue];
     if (!this.#hasContentType) headers.push("Content-Type", "application/json");
-    const ids = messages.map(({ id }) => id);
-    const response = await this.#post(ids, { headers, body, signal });
+    const response = await this.#post(messages, { headers, body, signal });
     return { body: response.body, headers: response.head.headers };
   }
 
@@ -100,9 +99,13 @@ export class HttpApplication implements Application, BatchApplication {
   }
 
   /** Some servers refuse large headers by closing the connection, so that is an ordinary failure and not a crash. */
-  async #postLargeHeaders(post: Post, attributeBytes: number): Promise<PostResponse> {
+  async #postLargeHeaders(
+    message: Message,
+    post: Post,
+    attributeBytes: number,
+  ): Promise<PostResponse> {
     try {
-      return await this.#checked(1, () => this.#endpoint.post(post, "fresh"));
+      return await this.#checked(jobsOf([message]), () => this.#endpoint.post(post, "fresh"));
     } catch (error) {
       const isRefusal = error instanceof StatusFailure && HEADER_REFUSALS.has(error.status);
       if (!isRefusal && !(error instanceof BrokenConnection)) throw error;
@@ -112,22 +115,33 @@ export class HttpApplication implements Application, BatchApplication {
     }
   }
 
-  #post(ids: readonly string[], post: Post): Promise<PostResponse> {
-    return this.#checked(ids.length, () => this.crashes.post(ids, post));
+  #post(messages: readonly Message[], post: Post): Promise<PostResponse> {
+    const ids = messages.map(({ id }) => id);
+    return this.#checked(jobsOf(messages), () => this.crashes.post(ids, post));
   }
 
-  /** Sends the request of `jobs` jobs. Resolves only to a response that reports success. */
-  async #checked(jobs: number, send: () => Promise<PostResponse>): Promise<PostResponse> {
+  /** Sends the request of these jobs. Resolves only to a response that reports success. */
+  async #checked(jobs: PostedJobs, send: () => Promise<PostResponse>): Promise<PostResponse> {
     const { pauseReason } = this.#backoff;
     if (pauseReason !== undefined) throw new Unavailable(pauseReason);
     const response = await send();
     const error = errorOf(response);
-    if (error instanceof Postpone)
-      this.#backoff.recordPostponed(jobs, response.head.statusCode ?? 0, error.delayMs);
-    else this.#backoff.recordAccepted();
+    if (error instanceof Postpone) {
+      const { delayMs } = error;
+      const status = response.head.statusCode ?? 0;
+      const holdGroupMs = this.#backoff.recordPostponed(jobs, status, delayMs);
+      throw holdGroupMs === undefined ? error : new Postpone({ delayMs, holdGroupMs });
+    }
+    this.#backoff.recordAccepted(jobs);
     if (error !== undefined) throw error;
     return response;
   }
+}
+
+function jobsOf(messages: readonly Message[]): PostedJobs {
+  const groupId = messages[0]?.groupId;
+  const isOneGroup = messages.every((message) => message.groupId === groupId);
+  return { count: messages.length, groupId: isOneGroup ? groupId : undefined };
 }
 
 /** Messages have no content type, but web frameworks parse a JSON body only if the request declares it. */

@@ -1,26 +1,48 @@
 /**
  * Slows the worker down while its server postpones every job with HTTP 429 or 503. Otherwise the worker would cycle
- * through the whole backlog at full speed. One such response may concern only its own job or customer, so it takes a
- * long run of them to pause the worker, and a pause is short even if `Retry-After` is long.
+ * through the whole backlog at full speed. One such response may concern only its own job, so it takes a long run of
+ * them to back off, and a pause is short even if `Retry-After` is long.
+ *
+ * A run of 429s for one message group puts only that group on hold. A 503 never does: a hold applies to all workers,
+ * and the servers of the others may be healthy.
  */
 import { formatDurationText } from "@kqueuey/contract";
 import type { WorkLog } from "./work-log.ts";
 
-/** The worker pauses after this many consecutive postponed jobs. */
+/** The worker pauses, or holds a group, after this many consecutive postponed jobs. */
 const CONSECUTIVE_MAX = 100;
-/** The pause doubles within these bounds until the server accepts a job, but never exceeds `Retry-After`. */
+/** How many 429s of one group count towards a pause, so that it takes at least five groups to pause the worker. */
+const GROUP_SHARE_MAX = 20;
+/** The number of throttled groups that are tracked. The one that has been tracked for longest makes room. */
+const GROUPS_MAX = 10_000;
+/** A pause or hold doubles within these bounds until the server accepts a job, but never exceeds `Retry-After`. */
 const PAUSE_FIRST_MS = 1_000;
 const PAUSE_MAX_MS = 60_000;
 const LOG_INTERVAL_MS = 60_000;
+const TOO_MANY_REQUESTS = 429;
+
+/** The jobs of one request. */
+export interface PostedJobs {
+  readonly count: number;
+  /** Set if all of the jobs belong to this message group. */
+  readonly groupId: string | undefined;
+}
+
+/** A message group whose last response was a 429. */
+interface ThrottledGroup {
+  readonly run: PostponementRun;
+  /** How many of its jobs have counted towards the next pause of the worker. */
+  share: number;
+}
 
 /** Tracks the postponements of one server. */
 export class HttpBackoff {
   readonly #log: WorkLog;
   readonly #nowMs: () => number;
-  #consecutive = 0;
+  readonly #run = new PostponementRun();
+  readonly #groups = new Map<string, ThrottledGroup>();
   #total = 0;
-  #nextPauseMs = PAUSE_FIRST_MS;
-  #pause: { readonly reason: string; readonly untilMs: number } | undefined;
+  #reason = "";
   #loggedMs = Number.NEGATIVE_INFINITY;
 
   constructor(log: WorkLog, nowMs: () => number) {
@@ -30,33 +52,74 @@ export class HttpBackoff {
 
   /** Why no job may be posted now, or undefined if one may. */
   get pauseReason(): string | undefined {
-    const pause = this.#pause;
-    return pause !== undefined && this.#nowMs() < pause.untilMs ? pause.reason : undefined;
+    return this.#nowMs() < this.#run.pausedUntilMs ? this.#reason : undefined;
   }
 
-  /** Records a response that postponed this number of jobs by `delayMs`. */
-  recordPostponed(jobs: number, status: number, delayMs: number): void {
+  /** Records a response that postponed jobs by `delayMs`. Returns how long to hold their group, if at all. */
+  recordPostponed(jobs: PostedJobs, status: number, delayMs: number): number | undefined {
+    const { count, groupId } = jobs;
     const nowMs = this.#nowMs();
-    this.#total += jobs;
+    this.#total += count;
     if (nowMs - this.#loggedMs >= LOG_INTERVAL_MS) {
       this.#loggedMs = nowMs;
       const text = `HTTP ${status} postponed a job by ${formatDurationText(delayMs)}`;
       const total = this.#total;
       this.#log("postponed", `${text}; postponements so far: ${total}`, { status, delayMs, total });
     }
+    if (groupId === undefined || status !== TOO_MANY_REQUESTS) {
+      this.#countTowardsPause(count, status, delayMs);
+      return undefined;
+    }
+    const group = this.#track(groupId);
+    if (this.pauseReason === undefined) {
+      const counted = Math.min(count, GROUP_SHARE_MAX - group.share);
+      group.share += counted;
+      this.#countTowardsPause(counted, status, delayMs);
+    }
+    return group.run.add(count, delayMs, nowMs);
+  }
+
+  /** Records any other response. It says nothing about the other groups, which may still be throttled. */
+  recordAccepted({ groupId }: PostedJobs): void {
+    this.#run.reset();
+    if (groupId !== undefined) this.#groups.delete(groupId);
+  }
+
+  #countTowardsPause(count: number, status: number, delayMs: number): void {
+    const pauseMs = this.#run.add(count, delayMs, this.#nowMs());
+    if (pauseMs === undefined) return;
+    this.#reason = `it responds to every job with HTTP ${status} (backing off for ${formatDurationText(pauseMs)})`;
+    for (const group of this.#groups.values()) group.share = 0;
+  }
+
+  #track(groupId: string): ThrottledGroup {
+    const group = this.#groups.get(groupId) ?? { run: new PostponementRun(), share: 0 };
+    this.#groups.set(groupId, group);
+    if (this.#groups.size > GROUPS_MAX) this.#groups.delete(this.#groups.keys().next().value ?? "");
+    return group;
+  }
+}
+
+/** The consecutive postponements of a server or of one message group. */
+class PostponementRun {
+  pausedUntilMs: number = Number.NEGATIVE_INFINITY;
+  #consecutive = 0;
+  #nextPauseMs = PAUSE_FIRST_MS;
+
+  /** Counts postponed jobs, and returns the length of the pause that they start, if they do. */
+  add(count: number, delayMs: number, nowMs: number): number | undefined {
     // The requests that were in flight when the pause began do not lengthen it.
-    if (this.pauseReason !== undefined) return;
-    this.#consecutive += jobs;
-    if (this.#consecutive < CONSECUTIVE_MAX) return;
+    if (nowMs < this.pausedUntilMs) return undefined;
+    this.#consecutive += count;
+    if (this.#consecutive < CONSECUTIVE_MAX) return undefined;
     this.#consecutive = 0;
     const pauseMs = Math.min(this.#nextPauseMs, delayMs);
     this.#nextPauseMs = Math.min(2 * pauseMs, PAUSE_MAX_MS);
-    const reason = `it responds to every job with HTTP ${status} (backing off for ${formatDurationText(pauseMs)})`;
-    this.#pause = { reason, untilMs: nowMs + pauseMs };
+    this.pausedUntilMs = nowMs + pauseMs;
+    return pauseMs;
   }
 
-  /** Records any other response. */
-  recordAccepted(): void {
+  reset(): void {
     this.#consecutive = 0;
     this.#nextPauseMs = PAUSE_FIRST_MS;
   }
