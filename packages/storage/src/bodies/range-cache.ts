@@ -28,6 +28,11 @@ export class CachedRange {
     return this.segment === segment && inside;
   }
 
+  overlaps({ segment, position, length }: EntryLocation): boolean {
+    const end = this.start + this.bytes.length;
+    return this.segment === segment && position < end && position + length > this.start;
+  }
+
   /** Returns the verified data at a location that the range covers. Each entry is checksummed only once. */
   take(location: EntryLocation, deps: VerifyDeps): VerifiedRead {
     const known = this.#checked.get(location.position);

@@ -39,7 +39,8 @@ export class RangeReader {
     );
   }
 
-  read(range: SegmentBytes, done: StoreDone<CachedRange | undefined>): void {
+  /** Slices have their own cache. In the range cache, they would evict the read-ahead of other queues. */
+  read(range: SegmentBytes, isSlice: boolean, done: StoreDone<CachedRange | undefined>): void {
     const pending = { range, waiters: [done] };
     const invalidations = this.#invalidations;
     if (this.#latest.push(pending) > SEARCHED_MAX) this.#latest.shift();
@@ -49,7 +50,7 @@ export class RangeReader {
       const value = isValid
         ? new CachedRange(range.segment, range.position, result.value)
         : undefined;
-      if (value !== undefined) this.#cache.add(value);
+      if (value !== undefined && !isSlice) this.#cache.add(value);
       for (const waiter of pending.waiters) waiter(result.ok ? { ok: true, value } : result);
     });
   }

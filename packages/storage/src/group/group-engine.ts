@@ -153,6 +153,7 @@ export class GroupEngine implements GroupStore {
     const { cacheBytesMax } = this.#deps.limits;
     this.#cache.ownTerm = isLeading ? term : undefined;
     this.#cache.bound(isLeading ? cacheBytesMax : followerCacheBytes(cacheBytesMax));
+    if (!isLeading) this.#components.reader.dropSlices();
     this.#isLeading = isLeading;
     this.#deps.leadingChanged?.();
   }
