@@ -67,7 +67,7 @@ export const FIFO_DEFAULTS = {
   contentBasedDeduplication: false,
 } as const;
 /** The fairness thresholds that apply to a queue without its own. */
-export const FAIRNESS_DEFAULTS = { inFlightMin: 30, inFlightPercent: 10 } as const;
+export const FAIRNESS_DEFAULTS = { inFlightMin: 5, inFlightPercent: 10 } as const;
 /** The defaults of a retry policy. A longer first delay also raises the default of `maxMs`. */
 export const RETRY_DEFAULTS = { maxMs: 3_600_000, factor: 2, jitterPercent: 20 } as const;
 

@@ -85,7 +85,7 @@ describe("the views of QueueMachine", () => {
     const { messages = [] } =
       machine.peek(queueId(FAIR), { order: "in-flight", after: 0, limit: 1 }) ?? {};
     expect(messages[0]?.sequence).toBe(1);
-    expect(machine.grantedAt(queueId(FAIR), sequence(1), fencingToken(1))).toBe(1_000);
+    expect(machine.grantedAt(queueId(FAIR), sequence(1), fencingToken(2))).toBe(1_000);
   });
 
   it("visitLiveBodies and forEachLiveBody report exactly the referenced bodies", () => {

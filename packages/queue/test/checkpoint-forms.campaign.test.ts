@@ -44,6 +44,7 @@ const CHECKPOINTS = `
 state                           bytes  CRC-32
 marks of workers and a grace    349    b2c8e2e4
 interruptions                   368    349998a0
+turns of groups                 542    e55d5db3
 capped queue                    236    03ec1ab4
 review of parked groups         44474  3a81d1d7
 owners of a job and a result    363    4c43cbbf
@@ -103,6 +104,12 @@ const STATES: Readonly<Record<string, () => Driver>> = {
     driver.job({ op: "releaseJobs", queue: 1, lease: [1, 1], isInterrupted: true });
     driver.job({ op: "extendJobs", queue: 1, lease: [2, 2, KEEP_DEADLINE_STOPPING], progress: "" });
     expect(driver.depth()).toEqual([2, 1, 0]);
+    return driver;
+  },
+  "turns of groups"() {
+    const driver = withQueue({ jobs: { groupLimit: atOnce(1) } }, 10);
+    driver.send({}, {}, { group: "parked" }, { group: "parked" }, { group: "waiting" });
+    expect(driver.lease(2).map(([sequence]) => sequence)).toEqual([1, 3]);
     return driver;
   },
   "capped queue"() {

@@ -5,6 +5,8 @@ import { PagePool } from "../src/state/pages/page-pool.ts";
 import type { TestCommand, TestLease } from "./commands.ts";
 import { Driver, encodeEntry, resumed } from "./driver.ts";
 
+const THIRTY = { fairness: { inFlightMin: 30, inFlightPercent: 10 } };
+
 function emptyQueue(attributes = {}): Driver {
   const driver = new Driver();
   driver.run([{ op: "create", queue: 1, attributes }], 1_000);
@@ -39,7 +41,7 @@ function run(from: number, count: number): number[] {
 
 describe("fair queues", () => {
   it("quiet groups are served first while one group is noisy, and the noisy group fills the rest", () => {
-    const driver = emptyQueue();
+    const driver = emptyQueue(THIRTY);
     send(driver, "noisy", 100);
     expect(receive(driver, 29).sequences).toEqual(run(1, 29));
     send(driver, "quiet", 2);
@@ -48,8 +50,8 @@ describe("fair queues", () => {
     // 29 in-flight messages are below the threshold, so the oldest message still comes first.
     expect(receive(driver, 1).sequences).toEqual([30]);
     expect(fairnessOf(driver)).toEqual({ noisyGroups: 1, availableQuiet: 4 });
-    expect(receive(driver, 3).sequences).toEqual([101, 102, 103]);
-    expect(receive(driver, 3).sequences).toEqual([104, 31, 32]);
+    expect(receive(driver, 3).sequences).toEqual([103, 101, 104]);
+    expect(receive(driver, 3).sequences).toEqual([102, 31, 32]);
     expect(driver.machine.checkInvariants()).toBeUndefined();
   });
 
@@ -58,15 +60,15 @@ describe("fair queues", () => {
     send(driver, undefined, 270);
     receive(driver, 270);
     send(driver, "busy", 40);
-    send(driver, "quiet", 1);
     receive(driver, 30);
+    send(driver, "quiet", 1);
     expect(fairnessOf(driver)).toEqual({ noisyGroups: 0, availableQuiet: 11 });
     expect(receive(driver, 1).sequences).toEqual([301]);
     expect(fairnessOf(driver)).toEqual({ noisyGroups: 1, availableQuiet: 1 });
   });
 
   it("a noisy group becomes quiet when its in-flight count drops below the threshold", () => {
-    const driver = emptyQueue();
+    const driver = emptyQueue(THIRTY);
     send(driver, "noisy", 60);
     const { leases } = receive(driver, 30);
     send(driver, "quiet", 1);
@@ -76,7 +78,7 @@ describe("fair queues", () => {
     expect(receive(driver, 1).sequences).toEqual([31]);
   });
 
-  it("custom thresholds apply, and 100 % disables fairness", () => {
+  it("custom thresholds apply, and at 100 % no group is noisy", () => {
     const driver = emptyQueue({ fairness: { inFlightMin: 2, inFlightPercent: 50 } });
     send(driver, "noisy", 5);
     receive(driver, 2);
@@ -120,7 +122,7 @@ describe("fair queues", () => {
     send(driver, "quiet", 1);
     send(driver, undefined, 1);
     const lookups = vi.spyOn(PagePool.prototype, "pageOf");
-    expect(receive(driver, 2).sequences).toEqual([200_001, 200_002]);
+    expect(receive(driver, 2).sequences).toEqual([200_002, 200_001]);
     // A heap of this many messages is about 18 levels deep.
     expect(lookups.mock.calls.length).toBeLessThan(1_000);
     lookups.mockRestore();

@@ -51,7 +51,7 @@ describe.each(["standard", "FIFO"])("limits in a %s queue", (type) => {
   it("a limited group does not delay the others, and an override replaces its limit", () => {
     const groupOverrides = [{ group: "vip", key: keyOf("vip"), limit: atOnce(0) }];
     const driver = limited({ groupLimit: perSecond(1), groupOverrides });
-    sendTo(driver, "a", "a", "a", "vip", "vip", "b");
+    sendTo(driver, "a", "a", "a", "b", "vip", "vip");
     expect([work(driver), work(driver)]).toEqual([[1, 4, 5, 6], []]);
     expect([
       driver.machine.receivable(ONE),
@@ -147,11 +147,11 @@ describe("priorities", () => {
     const driver = new JobDriver({});
     driver.send({ priority: "low" }, {}, { priority: "high", group: "g" }, { priority: "high" });
     const next = driver.machine.peek(ONE, { order: "next", after: 0, limit: 9 })?.messages;
-    expect(next?.map(({ sequence }) => sequence)).toEqual([3, 4, 2, 1]);
+    expect(next?.map(({ sequence }) => sequence)).toEqual([4, 3, 2, 1]);
     const ahead = [1, 2, 3, 4].map((n) => driver.machine.explain(ONE, driver.idOf(n))?.ahead);
-    expect(ahead).toEqual([3, 2, 0, 1]);
+    expect(ahead).toEqual([3, 2, 1, 0]);
     expect(driver.machine.jobs.counts(ONE)).toMatchObject({ availableHigh: 2, availableLow: 1 });
-    expect(driver.take()).toEqual([3, 4, 2, 1]);
+    expect(driver.take()).toEqual([4, 3, 2, 1]);
   });
 
   it.each([

@@ -156,12 +156,12 @@ test("a fair queue serves quiet groups before a noisy one, according to its thre
     run(["send", "fair", body, "--group", group]);
   const loud = Array.from({ length: 6 }, (_, number) => `loud-${number}\n`);
   await run(["send", "fair", "--group", "loud"], loud.join(""));
-  await send("quiet", "quiet");
   const receive = async (max: number): Promise<string[]> => {
     const { stdout } = await run(["receive", "fair", "--json", "--max", `${max}`]);
     return stdout.split("\n").flatMap((line) => (line === "" ? [] : [textAt(parse(line), "body")]));
   };
   expect(await receive(3)).toEqual(["loud-0", "loud-1", "loud-2"]);
+  await send("quiet", "quiet");
   const shown = JSON.parse((await run(["queue", "show", "fair", "--json"])).stdout);
   expect(shown).toMatchObject({
     attributes: { fairness: { inFlightMin: 3, inFlightPercent: 20 } },
@@ -181,7 +181,7 @@ test("a fair queue serves quiet groups before a noisy one, according to its thre
   ]);
   expect(off.code).toBe(0);
   await send("late", "quiet");
-  expect(await receive(3)).toEqual(["loud-4", "loud-5", "late"]);
+  expect(await receive(3)).toEqual(["loud-4", "late", "loud-5"]);
 });
 
 test("cluster status lists all nodes, and a command exits with code 4 when no node is reachable", async () => {

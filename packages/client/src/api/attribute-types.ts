@@ -22,7 +22,7 @@ export interface QueueAttributes extends JobAttributes {
    * queue cannot be changed.
    */
   readonly fifo: FifoAttributes | undefined;
-  /** The fairness thresholds of a standard queue. `undefined` means the defaults: 30 messages and 10 %. */
+  /** The fairness thresholds of a standard queue. `undefined` means the defaults: 5 messages and 10 %. */
   readonly fairness: Fairness | undefined;
   /**
    * The number of partitions, from 1 to 64. Partitions spread one busy queue over several nodes, and their number can
@@ -40,7 +40,7 @@ export interface Fairness {
   /** The group has at least this many messages in flight, from 1 to 1,000,000. */
   readonly inFlightMin: number;
   /**
-   * The group has more than this percentage of all messages in flight, from 1 to 100. The value 100 disables fairness.
+   * The group has more than this percentage of all messages in flight, from 1 to 100. At 100, no group is ever noisy.
    */
   readonly inFlightPercent: number;
 }

@@ -17,7 +17,7 @@ const ABSENT: ExplainView = {
 class Bench {
   /** The length of an id is the number of slices that its search needs. */
   machine: Pick<QueueMachine, "explain"> = {
-    explain: (queue, id, progress) => {
+    explain: (queue, id, { progress } = {}) => {
       const slices = (progress?.positions.get(queue) ?? 0) + 1;
       progress?.positions.set(queue, slices);
       return slices === id.length ? ABSENT : { ...ABSENT, isPartial: true };

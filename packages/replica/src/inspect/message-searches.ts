@@ -22,6 +22,8 @@ const GIVEN_UP = failure("LIMIT_REACHED", PARTIAL_SEARCH);
 interface Search {
   readonly queueId: QueueId;
   readonly id: Uint8Array;
+  /** Whether the caller does not need the message's place in the order of delivery. */
+  readonly omitsOrder?: boolean;
   /** It is cancelled when the caller has gone or the request has timed out. */
   readonly ticket: Pick<Ticket, "cancelled"> | undefined;
   /** Receives undefined if the queue does not exist. */
@@ -46,7 +48,7 @@ export class MessageSearches {
   start(search: Search): void {
     const machine = this.#machine();
     const progress: SearchProgress = { positions: new Map() };
-    const view = machine.explain(search.queueId, search.id, progress);
+    const view = searchSlice(machine, search, progress);
     if (view?.isPartial !== true) search.done(view);
     else if (this.#work.size >= LONG_SEARCHES_MAX) search.fail(GIVEN_UP);
     else this.#work.add(this.#continue(search, machine, progress));
@@ -63,7 +65,7 @@ export class MessageSearches {
         );
         return;
       }
-      const view = machine.explain(search.queueId, search.id, progress);
+      const view = searchSlice(machine, search, progress);
       if (view?.isPartial !== true) {
         search.done(view);
         return;
@@ -71,4 +73,13 @@ export class MessageSearches {
     }
     search.fail(GIVEN_UP);
   }
+}
+
+function searchSlice(
+  machine: Machine,
+  search: Search,
+  progress: SearchProgress,
+): ExplainView | undefined {
+  const { queueId, id, omitsOrder = false } = search;
+  return machine.explain(queueId, id, { progress, omitsOrder });
 }

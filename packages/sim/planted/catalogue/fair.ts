@@ -18,6 +18,12 @@ function withBacklog(plan: Plan): Plan {
   return withGroups(withRates(load, { abandon: 1_500, release: 1_500 }));
 }
 
+/** Builds a backlog in which no group is noisy, so that only the turns decide. */
+function withTurns(plan: Plan): Plan {
+  const fairness = { inFlightMin: 1, inFlightPercent: 100 };
+  return withGroups(withBacklog(plan), { fairness, ungrouped: 3_000 });
+}
+
 /** Adds small checkpoints and repeated power cuts on all nodes. */
 function restarting(plan: Plan): Plan {
   return withFaults(withSmallFiles(plan), PACE, (atMs) => [
@@ -48,7 +54,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
       {
         file: "queue/src/apply/receives/receive-fair.ts",
         find: `  if (!fair.hasPriorities) return firstAllowed(core, order, "normal");`,
-        replace: `  const noisy = noisyTenants(queue);
+        replace: `  const noisy = noisyTenants(core, queue);
   fair.exclude(noisy);
   if (!fair.hasPriorities) return firstAllowed(core, { ...order, noisy }, "normal");`,
       },
@@ -58,13 +64,83 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     seedsMax: 5,
   },
   {
+    name: "served-group-keeps-its-turn",
+    promise: "a message group waits for at most one turn of each other group",
+    patches: [
+      {
+        file: "queue/src/apply/receives/receive-fair.ts",
+        find: "else fair.setTurn(page.group(position), queue.nextToken);",
+        replace: "",
+      },
+    ],
+    caughtBy: ["group-turns"],
+    plan: withTurns,
+    seedsMax: 5,
+  },
+  {
+    name: "ungrouped-messages-keep-their-turn",
+    promise: "a message group waits for at most one turn of each other group",
+    patches: [
+      {
+        file: "queue/src/apply/receives/receive-fair.ts",
+        find: "queue.ungroupedTurn = queue.nextToken;",
+        replace: "queue.ungroupedTurn = 0;",
+      },
+    ],
+    caughtBy: ["group-turns"],
+    plan: withTurns,
+    seedsMax: 5,
+  },
+  {
+    name: "new-group-goes-before-waiting-groups",
+    promise: "a group that gets work goes behind the groups that are waiting",
+    patches: [
+      {
+        file: "queue/src/apply/order/fair.ts",
+        find: "tenants.setTicket(tenant, queue.nextToken);",
+        replace: "tenants.setTicket(tenant, 0);",
+      },
+    ],
+    caughtBy: ["quiet-first"],
+    plan: withTurns,
+    seedsMax: 5,
+  },
+  {
+    name: "tenth-delivery-follows-the-turns",
+    promise: "every tenth delivery takes the oldest message",
+    patches: [
+      {
+        file: "queue/src/apply/receives/receive-fair.ts",
+        find: "rotates(core, queue) && queue.nextToken % OLDEST_EVERY !== 0;",
+        replace: "rotates(core, queue);",
+      },
+    ],
+    caughtBy: ["quiet-first"],
+    plan: withTurns,
+    seedsMax: 5,
+  },
+  {
+    name: "checkpoint-omits-the-turns",
+    promise: "a restarted node recovers its previous state",
+    patches: [
+      {
+        file: "queue/src/state/order/group-table.ts",
+        find: "if (hasTurn) writer.u48(ticket);",
+        replace: "if (hasTurn) writer.u48(1);",
+      },
+    ],
+    caughtBy: ["quiet-first", "group-turns"],
+    plan: (plan) => restarting(withTurns(plan)),
+    seedsMax: 10,
+  },
+  {
     name: "fairness-threshold-ignored",
     promise: "a queue's own threshold determines when a group is noisy",
     patches: [
       {
         file: "queue/src/apply/order/fair.ts",
-        find: "  const least = attributes.fairness?.inFlightMin ?? FAIR_IN_FLIGHT_MIN;",
-        replace: "  const least = FAIR_IN_FLIGHT_MIN;",
+        find: "  const least = attributes.fairness?.inFlightMin ?? defaultInFlightMin(core);",
+        replace: "  const least = defaultInFlightMin(core);",
       },
     ],
     caughtBy: ["quiet-first"],

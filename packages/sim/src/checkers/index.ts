@@ -12,6 +12,7 @@ import { Counters } from "./counters.ts";
 import { CrossGroupMessages } from "./cross-group-messages.ts";
 import { FifoOrder } from "./fifo-order.ts";
 import { GroupLock } from "./group-lock.ts";
+import { GroupTurns } from "./group-turns.ts";
 import { HistoryChecker } from "./history-checker.ts";
 import { LeaseExpiry } from "./lease-expiry.ts";
 import { LinearizableReads } from "./linearizable-reads.ts";
@@ -72,6 +73,7 @@ export function checkersOfGroup(auditor: Auditor, options: CheckerOptions): Chec
     new FifoOrder(auditor),
     new GroupLock(auditor),
     new QuietFirst(auditor),
+    new GroupTurns(auditor),
     new ReceiveAttempts(auditor),
     new LinearizableReads(auditor),
   ];

@@ -1,8 +1,8 @@
 /**
  * Checks fair queues. A message group is noisy if it has a large share of a standard queue's in-flight messages, and
  * quiet otherwise. A receive returns messages of noisy groups only when no other message is ready, and within each
- * class it keeps the normal queue order. Responses are compared with the reference model's ready messages. After every
- * log entry, the fairness counters of every replica must also match the model.
+ * class it follows the turns of the groups. Responses are compared with the reference model's ready messages. After
+ * every log entry, the fairness counters of every replica must also match the model.
  */
 import type { NodeId } from "@kqueuey/base";
 import { type QueueMachine, queueId } from "@kqueuey/queue";
@@ -39,7 +39,10 @@ export class QuietFirst implements Checker {
     for (const { id, replica } of end.nodes) {
       if (replica.machine.appliedIndex !== this.#auditor.index) continue;
       for (const queue of this.#auditor.rules.queues.values()) {
-        this.#compare(id, replica.machine, { id: queue.id, ...fairnessOf(queue) });
+        this.#compare(id, replica.machine, {
+          id: queue.id,
+          ...fairnessOf(this.#auditor.rules, queue),
+        });
       }
     }
     this.#checkResponses(end);

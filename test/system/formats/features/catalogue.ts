@@ -19,6 +19,7 @@ import {
   STANDARD_TOPIC,
   SUBSCRIPTION_DEAD_LETTERS,
 } from "./topics.ts";
+import { GROUP_TURNS } from "./turns.ts";
 import { CLAIMS, CRASHES, INTERRUPTIONS, ORDERED_COMPLETIONS, OUTBOX_ORDER } from "./workers.ts";
 
 type Features = Readonly<Record<string, Feature>>;
@@ -56,6 +57,7 @@ export const FEATURES: Features = {
   claims: CLAIMS,
   crashes: CRASHES,
   interruptions: INTERRUPTIONS,
+  turns: GROUP_TURNS,
   completions: ORDERED_COMPLETIONS,
   "outbox-order": OUTBOX_ORDER,
   backlog: FIFO_TOPIC,

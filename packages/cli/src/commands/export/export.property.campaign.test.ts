@@ -34,7 +34,7 @@ const attributes = fc.record(
     retentionMs: between(60_000, 4_294_967_294),
     maximumMessageBytes: between(1_024, 1_048_576),
     receiveWaitMs: between(0, 20_000),
-    fairness: fc.record({ inFlightMin: between(1, 29), inFlightPercent: between(1, 100) }),
+    fairness: fc.record({ inFlightMin: between(6, 34), inFlightPercent: between(1, 100) }),
     retry: fc.record(
       {
         initialMs: between(1, 7_200_000),

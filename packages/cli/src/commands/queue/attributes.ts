@@ -57,7 +57,7 @@ export function addAttributeOptions(command: Command): Command {
     )
     .option(
       "--fairness-in-flight-percent <n>",
-      "share of all in-flight messages that a noisy group exceeds: 1 to 100; 100 disables fairness",
+      "share of all in-flight messages that a noisy group exceeds: 1 to 100; at 100, none is noisy",
       countParser(1, 100),
     )
     .addOption(scalarOption(PARTITIONS_ATTRIBUTE));

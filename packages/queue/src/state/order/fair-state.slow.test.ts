@@ -118,11 +118,11 @@ describe("FairState", () => {
     expect(fair.level("normal")?.firstOfAll()).toBe(NO_REFERENCE);
   });
 
-  it("tenants take 88 bytes and one bit each, allocated in chunks of 256", () => {
+  it("tenants take 104 bytes and one bit each, allocated in chunks of 256", () => {
     const fair = new FairState(new Core(groupId(0)), 1);
     const before = fair.bytes;
     fair.tenants.open(keyOf(1));
-    expect(fair.bytes).toBe(before + 256 * 88 + 256 / 8);
+    expect(fair.bytes).toBe(before + 256 * 104 + 256 / 8);
   });
 
   it("a message of a new group stays ungrouped when all group numbers are in use", () => {
@@ -149,7 +149,7 @@ describe("noisy groups", () => {
     ["no more than a custom percentage", 3, 5, { min: 3, percent: 60 }, false],
   ])("a group that holds %s is noisy only if it meets both thresholds", (_, ...row) => {
     const [inFlight, all, settings, isNoisy] = row;
-    const { queue, fair, messages } = setUp(2, 64);
+    const { core, queue, fair, messages } = setUp(2, 64);
     const [noisy, quiet] = messages;
     if (noisy === undefined || quiet === undefined) throw new Error("no messages");
     const fairness = settings && { inFlightMin: settings.min, inFlightPercent: settings.percent };
@@ -159,8 +159,8 @@ describe("noisy groups", () => {
     toggleReady(fair, noisy, false);
     toggleReady(fair, quiet, false);
     queue.available = 2;
-    expect(noisyTenants(queue)).toEqual(isNoisy ? [noisy.tenant] : []);
-    expect(viewFairness(queue)).toEqual(
+    expect(noisyTenants(core, queue)).toEqual(isNoisy ? [noisy.tenant] : []);
+    expect(viewFairness(core, queue)).toEqual(
       isNoisy ? { noisyGroups: 1, availableQuiet: 1 } : { noisyGroups: 0, availableQuiet: 2 },
     );
   });
@@ -168,6 +168,9 @@ describe("noisy groups", () => {
   it("a queue without message groups has no noisy groups", () => {
     const queue = new QueueState(queueId(1));
     queue.available = 3;
-    expect(viewFairness(queue)).toEqual({ noisyGroups: 0, availableQuiet: 3 });
+    expect(viewFairness(new Core(groupId(0)), queue)).toEqual({
+      noisyGroups: 0,
+      availableQuiet: 3,
+    });
   });
 });

@@ -1,10 +1,17 @@
 /**
- * Checks the invariants of a standard queue's message groups: their counts, their heaps and the set of noisy groups.
+ * Checks the invariants of a standard queue's message groups: their counts, heaps and turns, and which are noisy.
  */
 
-import { isInReadyHeap, noisyTenants, priorityOf } from "../../apply/order/fair.ts";
-import { FAIR_IN_FLIGHT_MIN, FAIR_PERCENT } from "../../format/limits.ts";
+import {
+  defaultInFlightMin,
+  isInReadyHeap,
+  noisyTenants,
+  priorityOf,
+  turnOf,
+} from "../../apply/order/fair.ts";
+import { FAIR_PERCENT } from "../../format/limits.ts";
 import { PRIORITIES } from "../../format/messages/message-options.ts";
+import type { Core } from "../../state/core.ts";
 import type { FairState } from "../../state/order/fair-state.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
 import { NO_REFERENCE, referenceTo } from "../../state/pages/page-pool.ts";
@@ -12,7 +19,7 @@ import type { QueueState } from "../../state/queue.ts";
 import { GroupTally } from "./group-tally.ts";
 
 /** Returns a description of the first violated invariant, or undefined if all hold. */
-export function checkFair(queue: QueueState, fair: FairState): string | undefined {
+export function checkFair(core: Core, queue: QueueState, fair: FairState): string | undefined {
   const counted = countTenants(queue, fair);
   if (typeof counted === "string") return counted;
   const grouped = counted.groups.length - Number(counted.count(0, "messages") > 0);
@@ -28,7 +35,9 @@ export function checkFair(queue: QueueState, fair: FairState): string | undefine
     parkedReady += ready;
   }
   if (parkedReady !== fair.parkedReady) return "the count of the parked groups' messages is wrong";
-  return checkFirst(fair, counted) ?? checkNoisy(queue, fair);
+  return (
+    checkFirst(fair, counted) ?? checkTurns(core, queue, fair) ?? checkNoisy(core, queue, fair)
+  );
 }
 
 function checkCounts(fair: FairState, counted: GroupTally, tenant: number): string | undefined {
@@ -86,9 +95,37 @@ function checkFirst(fair: FairState, counted: GroupTally): string | undefined {
   return undefined;
 }
 
-function checkNoisy(queue: QueueState, fair: FairState): string | undefined {
+/** Checks that each heap of turns is ordered, and holds exactly the groups from which a receive may take. */
+function checkTurns(core: Core, queue: QueueState, fair: FairState): string | undefined {
+  const tenants = [...fair.tenants.all()];
+  const turnMax = core.rules.rotatesGroups ? queue.nextToken : 0;
+  if ([0, ...tenants].some((tenant) => turnOf(queue, fair, tenant) > turnMax))
+    return "a group has a turn that has not been assigned";
+  for (const priority of PRIORITIES) {
+    const level = fair.level(priority);
+    if (level === undefined) continue;
+    const waiting = new Set(
+      tenants.filter((tenant) => level.first(tenant) !== NO_REFERENCE && !fair.parked.has(tenant)),
+    );
+    const { top, nodes } = level.byTurn;
+    const open = top === NO_REFERENCE ? [] : [top];
+    for (let tenant = open.pop(); tenant !== undefined; tenant = open.pop()) {
+      if (!waiting.delete(tenant)) return `group ${tenant} must not be in the heap of turns`;
+      for (const child of [nodes.left(tenant), nodes.right(tenant)]) {
+        if (child === NO_REFERENCE) continue;
+        if (waiting.has(child) && nodes.isBefore(child, tenant))
+          return "the heap of turns is out of order";
+        open.push(child);
+      }
+    }
+    if (waiting.size > 0) return "a group with ready messages is missing from the heap of turns";
+  }
+  return undefined;
+}
+
+function checkNoisy(core: Core, queue: QueueState, fair: FairState): string | undefined {
   const { inFlightMin, inFlightPercent } = queue.attributes.fairness ?? {
-    inFlightMin: FAIR_IN_FLIGHT_MIN,
+    inFlightMin: defaultInFlightMin(core),
     inFlightPercent: FAIR_PERCENT,
   };
   const noisy: number[] = [];
@@ -97,7 +134,7 @@ function checkNoisy(queue: QueueState, fair: FairState): string | undefined {
     if (inFlight >= inFlightMin && inFlight * 100 > inFlightPercent * queue.inFlight)
       noisy.push(tenant);
   }
-  const found = noisyTenants(queue).sort((a, b) => a - b);
+  const found = noisyTenants(core, queue).sort((a, b) => a - b);
   const numbers = noisy.sort((a, b) => a - b);
   const same = found.length === numbers.length && found.every((each, i) => each === numbers[i]);
   return same

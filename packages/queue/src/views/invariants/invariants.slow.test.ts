@@ -339,9 +339,23 @@ describe("fair queue invariants", () => {
       "a page has the wrong count of grouped ready messages",
       ({ ready }) => (ready.page.groupedReady += 1),
     ],
+    ["a group has a turn that has not been assigned", ({ fair, idle }) => fair.setTurn(idle, 99)],
+    [
+      "a group with ready messages is missing from the heap of turns",
+      ({ fair, idle }) => fair.level("normal")?.byTurn.remove(idle),
+    ],
+    [
+      "the heap of turns is out of order",
+      ({ fair, idle }, core) => fair.tenants.setTicket(idle, queueOf(core, FAIR).nextToken),
+    ],
     [
       "the noisy groups are 1, but the heap reports ",
-      ({ fair, idle }) => {
+      ({ fair, idle }, core) => {
+        const queue = queueOf(core, FAIR);
+        queue.attributes = {
+          ...queue.attributes,
+          fairness: { inFlightMin: 1, inFlightPercent: 10 },
+        };
         // Move the idle group to the top of the in-flight heap, then reset its count to 0.
         for (let i = 0; i < 5; i++) fair.changeInFlight(idle, 1);
         fair.tenants.setWord(idle, IN_FLIGHT, 0);

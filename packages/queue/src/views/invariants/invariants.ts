@@ -126,7 +126,7 @@ function checkQueue(core: Core, queue: QueueState, runPages: RunPages): string |
     checkBodyBytes(queue, runPages) ??
     checkTimerBound(core, queue);
   if (found !== undefined) return found;
-  if (queue.fair !== undefined) return checkFair(queue, queue.fair);
+  if (queue.fair !== undefined) return checkFair(core, queue, queue.fair);
   return queue.fifo === undefined ? undefined : checkFifo(core, queue, queue.fifo);
 }
 

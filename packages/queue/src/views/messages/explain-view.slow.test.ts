@@ -74,11 +74,28 @@ test("the number of messages ahead matches the delivery order when a group is no
   const secret = must(machine.secret, "a secret");
   const next = machine.peek(QUEUE, { order: "next", after: 0, limit: 1_000 })?.messages ?? [];
   expect(next.length).toBe(622);
-  expect(next[0]?.sequence).toBe(21);
+  expect(next[0]?.sequence).toBe(24);
   const ahead = next.map(
     (message) => machine.explain(QUEUE, idOf(secret, message.sequence))?.ahead,
   );
   expect(ahead).toEqual(next.map((_, index) => index));
+});
+
+test("a lookup that omits the order does not count the messages ahead", () => {
+  const driver = new Driver();
+  driver.run([
+    { op: "init", secret: 1 },
+    { op: "create", queue: QUEUE, attributes: {} },
+    ...["a", "b"].map((group) => send(QUEUE, 3, { group })),
+  ]);
+  const id = idOf(must(driver.machine.secret, "a secret"), 3);
+  const views = [false, true].map((omitsOrder) =>
+    driver.machine.explain(QUEUE, id, { omitsOrder }),
+  );
+  expect(views.map((view) => [view?.message?.sequence, view?.ahead])).toEqual([
+    [3, 4],
+    [3, 0],
+  ]);
 });
 
 test("explain reports a FIFO queue as full at 120,000 in-flight messages", () => {
@@ -233,7 +250,7 @@ test("a search continues where it gave up, although pages were freed and added m
   const searches = [513, 1_536, 2_048, 2_049].map((n) => {
     const id = idOf(must(driver.machine.secret, "the secret"), n, queueId(50));
     const progress: SearchProgress = { positions: new Map() };
-    return () => driver.machine.explain(QUEUE, id, progress);
+    return () => driver.machine.explain(QUEUE, id, { progress });
   });
   for (const next of searches) expect(next()?.isPartial).toBe(true);
   driver.run([{ op: "tombstone", queue: 1, leases: leasesOf(driver, 1, 512, 1_000) }]);

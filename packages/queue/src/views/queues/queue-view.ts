@@ -49,7 +49,7 @@ export function viewQueue(core: Core, queueId: QueueId): QueueView | undefined {
     inFlight: queue.inFlight,
     delayed: queue.delayed,
     outbox: queue.inTransit,
-    ...viewFairness(queue),
+    ...viewFairness(core, queue),
     ...(queue.sealedAtMs !== undefined && { isSealed: true }),
   };
 }
@@ -76,8 +76,8 @@ export interface FairnessView {
 }
 
 /** Computes the fairness statistics of a queue. */
-export function viewFairness(queue: QueueState): FairnessView {
-  const noisy = noisyTenants(queue);
+export function viewFairness(core: Core, queue: QueueState): FairnessView {
+  const noisy = noisyTenants(core, queue);
   const ready = noisy.reduce((sum, tenant) => sum + (queue.fair?.ready(tenant) ?? 0), 0);
   return { noisyGroups: noisy.length, availableQuiet: queue.reportedAvailable - ready };
 }

@@ -100,7 +100,7 @@ const SENDING: readonly Behaviour[] = [
     behaviour:
       "a group of a standard queue has at least 30 messages in flight and more than 10 % of all those in flight (fair queues)",
     service: "quiet groups are served first; recent processing time also counts",
-    ours: "quiet groups are served first, based only on the in-flight counts. Both thresholds can be set with the native API or `kqueuey queue set`; SQS has no attribute for them",
+    ours: "groups always take turns, and quiet groups are served first from 5 messages in flight, based only on the in-flight counts. Both thresholds can be set with the native API or `kqueuey queue set`; SQS has no attribute for them",
     test: async (sqs) => {
       await sqs.createQueue("q");
       const send = async (group: string): Promise<void> => {
@@ -114,12 +114,12 @@ const SENDING: readonly Behaviour[] = [
         });
         return message?.["Attributes"];
       };
-      for (let i = 0; i < 40; i++) await send("noisy");
-      await send("quiet");
-      for (let i = 0; i < 29; i++) await next();
-      assert.deepEqual(await next(), { MessageGroupId: "noisy" });
-      assert.deepEqual(await next(), { MessageGroupId: "quiet" });
-      assert.deepEqual(await next(), { MessageGroupId: "noisy" });
+      for (let i = 0; i < 10; i++) await send("noisy");
+      for (let i = 0; i < 7; i++) await send("quiet");
+      const turns = Array.from({ length: 4 }, () => ["noisy", "quiet"]).flat();
+      // The tenth delivery would take the oldest message, but its group has 5 in flight by then.
+      for (const MessageGroupId of [...turns, "noisy", "quiet"])
+        assert.deepEqual(await next(), { MessageGroupId });
     },
   },
   {

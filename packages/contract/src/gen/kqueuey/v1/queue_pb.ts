@@ -118,7 +118,7 @@ export const QueueAttributesSchema: GenMessage<QueueAttributes> = /*@__PURE__*/
  */
 export type Fairness = Message<"kqueuey.v1.Fairness"> & {
   /**
-   * The minimum number of in-flight messages: 1 to 1,000,000; 30 by default.
+   * The minimum number of in-flight messages: 1 to 1,000,000; 5 by default.
    */
   inFlightMin: number;
 
