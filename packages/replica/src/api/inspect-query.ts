@@ -83,6 +83,8 @@ export type InspectQuery =
       /** The 16-byte message id. */
       readonly id: Uint8Array;
     }
+  /** Like `explain`, but leaves out the message's place in the order of delivery. It needs feature level 10. */
+  | { readonly kind: "find"; readonly queueId: QueueId; readonly id: Uint8Array }
   | ({ readonly kind: "stats" } & StatsFields)
   /** Like `stats`, but leaves the managed dead-letter queues out of the page. */
   | ({ readonly kind: "ownerStats" } & StatsFields)

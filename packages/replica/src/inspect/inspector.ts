@@ -117,8 +117,10 @@ export class Inspector {
         this.#export(query, respond, reply);
         return;
       case "explain":
+      case "find":
         this.#searches.start({
           ...query,
+          omitsOrder: query.kind === "find",
           ticket,
           done: (view) => this.#explain(query.queueId, view, respond, reply),
           fail: reply,

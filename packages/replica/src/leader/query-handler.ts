@@ -188,6 +188,7 @@ export class QueryHandler {
     if (
       query.kind !== "peek" &&
       query.kind !== "explain" &&
+      query.kind !== "find" &&
       query.kind !== "finished" &&
       query.kind !== "export"
     ) {

@@ -91,6 +91,7 @@ export const INSPECT_QUERY: Codec<InspectQuery> = union<InspectQuery>({
   groupBacklogs: [31, { queueId: QUEUE_ID, keys: list(u16, GROUP_KEY, LISTED_GROUPS_MAX) }],
   peekGroup: [32, { groupKey: GROUP_KEY, ...PEEK_FIELDS }],
   ownerStats: [33, STATS_FIELDS],
+  find: [34, { queueId: QUEUE_ID, id: MESSAGE_ID }],
   finished: [24, FINISHED_QUERY_FIELDS],
   follow: [25, { queueId: QUEUE_ID, after: u53, limit: u16 }],
   workers: [26, { queueId: QUEUE_ID }],

@@ -139,6 +139,10 @@ const REQUESTS: Pinned<EngineRequest> = [
     { kind: "inspect", query: { kind: "explain", queueId: queueId(1), id: id16 } },
   ],
   [
+    "07 22 010000000000 07070707070707070707070707070707",
+    { kind: "inspect", query: { kind: "find", queueId: queueId(1), id: id16 } },
+  ],
+  [
     "07 03 026f72 0200 0161 0162 07 01 01000000 0200",
     {
       kind: "inspect",

@@ -1,6 +1,6 @@
 /** Tests the calls that look up a message by id, when the search of the moved messages gives up. */
 import { NODE_CAPS } from "@kqueuey/base";
-import { PARTIAL_SEARCH } from "@kqueuey/queue";
+import { PARTIAL_SEARCH, QueueMachine } from "@kqueuey/queue";
 import { NodeEngine } from "@kqueuey/replica";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
@@ -42,4 +42,16 @@ test("a match in one partition cancels the searches of the others", async () => 
     request.kind === "inspect" && request.query.kind === "explain" ? [request.caller] : [],
   );
   expect(signals).toMatchObject([{ aborted: true }, { aborted: true }]);
+});
+
+test("only an explanation asks the leader to count the messages ahead", async () => {
+  const bench = new JobBench();
+  await bench.create("q", {});
+  await bench.sendOne("q", "first");
+  const id = await bench.sendOne("q", "wanted");
+  const spy = vi.spyOn(QueueMachine.prototype, "explain");
+  onTestFinished(() => spy.mockRestore());
+  await bench.explain("q", id);
+  await bench.cancel("q", id);
+  expect(spy.mock.calls.map(([, , options]) => options?.omitsOrder)).toEqual([false, true]);
 });

@@ -5,6 +5,7 @@ import { type CatalogueEntry, messageId, messageIdBytes, PARTIAL_SEARCH } from "
 import type { InspectedMessage, InspectQuery, InspectResult } from "@kqueuey/replica";
 import type { CallContext } from "../broker.ts";
 import { withChildSignal } from "../call-signal.ts";
+import { hasReached } from "./call-engine.ts";
 import { callEngine, ignoreNotFound, queueNotFound, unexpectedReply } from "./engine-call.ts";
 import { type Holder, holdersOf } from "./holders.ts";
 import type { MessageCalls, QueueCalls } from "./queue-calls.ts";
@@ -24,6 +25,12 @@ export interface FoundMessage {
   readonly where: Holder;
   /** Set if a search has given up, so that the message may exist although it was not found. */
   readonly isPartial?: boolean;
+}
+
+/** The query that is sent to each partition. */
+interface Search {
+  readonly kind: "explain" | "find";
+  readonly id: Uint8Array;
 }
 
 /** Stands in for the response of a queue or partition that has given up its search. */
@@ -57,22 +64,26 @@ export function partialSearchError(): KQueueyError {
 
 /**
  * Asks the queue's group about a message. A leader also searches the dead-letter queue, but only in its own group. The
- * other group is asked second, so a message that is moving there cannot be missed.
+ * other group is asked second, so a message that is moving there cannot be missed. The response is certain to have the
+ * message's place in the order of delivery only with `needsOrder`, because counting the messages ahead is costly.
  */
 export async function findMessage(
   calls: QueueCalls,
   call: QueueCall,
   id: Uint8Array,
+  { needsOrder = false }: { readonly needsOrder?: boolean } = {},
 ): Promise<FoundMessage> {
   const { context, queue, location } = call;
+  const canOmitOrder = !needsOrder && hasReached(calls.engine, "rotatesGroups");
+  const query: Search = { kind: canOmitOrder ? "find" : "explain", id };
   if (location.partitions !== undefined) await calls.confirmLocation(context, queue, location);
-  const here = await search(calls, call, id);
+  const here = await search(calls, call, query);
   const { response } = here;
   if (response.message !== undefined || hasExpired(here)) return here;
   const target = await locateDeadLetterQueue(calls, call);
   if (target === undefined) return here;
   if (target.group === location.group && target.partitions === undefined) return here;
-  const there = await search(calls, { context, queue: target.name, location: target }, id).catch(
+  const there = await search(calls, { context, queue: target.name, location: target }, query).catch(
     ignoreNotFound,
   );
   const { message, why: whyThere } = there?.response ?? {};
@@ -120,25 +131,22 @@ export async function locateDeadLetterQueue(
  * Asks every partition of a queue about a message, and returns the response that says the most. If one partition has
  * the message, the searches of the others are cancelled.
  */
-function search(calls: QueueCalls, call: QueueCall, id: Uint8Array): Promise<FoundMessage> {
-  if (call.location.partitions === undefined) return askHolders(calls, call, id);
+function search(calls: QueueCalls, call: QueueCall, query: Search): Promise<FoundMessage> {
+  if (call.location.partitions === undefined) return askHolders(calls, call, query);
   return withChildSignal(call.context.signal, (signal) =>
-    askHolders(calls, { ...call, context: { ...call.context, signal } }, id),
+    askHolders(calls, { ...call, context: { ...call.context, signal } }, query),
   );
 }
 
 async function askHolders(
   calls: QueueCalls,
   { context, queue, location }: QueueCall,
-  id: Uint8Array,
+  query: Search,
 ): Promise<FoundMessage> {
   const responses = holdersOf(location).map(async ({ group, queueId }): Promise<FoundMessage> => {
-    const response = await inspect(
-      calls,
-      context,
-      { group },
-      { kind: "explain", queueId, id },
-    ).catch(ignorePartialSearch);
+    const response = await inspect(calls, context, { group }, { queueId, ...query }).catch(
+      ignorePartialSearch,
+    );
     if (response === undefined)
       return { response: NOT_FOUND, where: { group, queueId }, isPartial: true };
     if (response.kind !== "explained") throw unexpectedResponse(response, queue);

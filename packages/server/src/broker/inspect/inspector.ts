@@ -159,6 +159,7 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
         this.#calls,
         { context, queue, location },
         bytes,
+        { needsOrder: true },
       );
       const { message: seen, waiting, lastReceiveAgoMs } = response;
       const { deadLetterQueue: deadLetterQueueId, restriction, ...why } = response.why;
