@@ -159,7 +159,7 @@ test.each([1, 3])(
     await bench.createTopic("t.fifo", { partitions, deduplicationScope: "messageGroup" });
     await bench.create("q.fifo", FIFO);
     await bench.subscribe("t.fifo", "q.fifo");
-    await expect(bench.publish("t.fifo", [message(A)])).rejects.toThrow("MessageGroupId");
+    await expect(bench.publish("t.fifo", [message(A)])).rejects.toThrow("must have a group id");
     await expect(bench.publish("t.fifo", [message(A, { groupId: "g" })])).rejects.toThrow(
       "ContentBasedDeduplication",
     );

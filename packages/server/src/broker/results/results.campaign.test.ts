@@ -152,7 +152,7 @@ describe("completing a message", () => {
       [[followUp("missing", "a")], "queue missing does not exist"],
       [[followUp("small", "x".repeat(1_025))], "the queue's maximum is 1024"],
       [[followUp("small", "a", { delayMs: 1_000_000, retainsFromDue: false })], "retains messages"],
-      [[followUp("q.fifo", "a")], "MessageGroupId"],
+      [[followUp("q.fifo", "a")], "must have a group id"],
       [[followUp("q.fifo", "a", { groupId: "a", job: { slot: "s" } })], "do not support slots"],
       [[followUp("q", "a", { job: { priority: "urgent" } })], "must be high, normal or low"],
       [numbered("m", 100).map((body) => followUp("q", body)), "the maximum is 100"],

@@ -140,7 +140,7 @@ describe("a schedule", () => {
   test("the equal messages of a FIFO queue's ticks are not deduplicated", async () => {
     const bench = new JobBench();
     await bench.create("q.fifo", FIFO);
-    await expect(bench.put("q.fifo", "s")).rejects.toThrow("MessageGroupId");
+    await expect(bench.put("q.fifo", "s")).rejects.toThrow("must have a group id");
     await bench.put("q.fifo", "s", {
       timing: { everyMs: 1_000 },
       message: message("tick", { groupId: "a" }),

@@ -150,7 +150,7 @@ test("a FIFO batch is all or nothing, and its messages get sequence numbers", as
   const send = (...messages: NewMessage[]): Promise<readonly SendResult[]> =>
     sender.send(call, "q.fifo", messages);
   const group = { groupId: "g" };
-  await expect(send(message("a", group), message("b"))).rejects.toThrow("MessageGroupId");
+  await expect(send(message("a", group), message("b"))).rejects.toThrow("must have a group id");
   const results = await send(message("a", group), message("b", group), message("a", group));
   expect(results).toMatchObject([
     { sequence: 1, sequenceNumber: "10000000000000000001" },
@@ -158,7 +158,7 @@ test("a FIFO batch is all or nothing, and its messages get sequence numbers", as
     { sequence: 1, sequenceNumber: "10000000000000000001" },
   ]);
   const bodies = { bytes: encodeUtf8("ab"), lengths: Uint32Array.of(1, 1) };
-  await expect(sender.sendPacked(call, "q.fifo", bodies)).rejects.toThrow("MessageGroupId");
+  await expect(sender.sendPacked(call, "q.fifo", bodies)).rejects.toThrow("must have a group id");
 });
 
 test("a follower with a stale replica validates against the leader's attributes", async () => {
@@ -225,7 +225,7 @@ test("a FIFO batch with explicit deduplication ids is all or nothing", async () 
   const { broker, sender } = await setUp("q.fifo", { fifo });
   const whole = message("a", { groupId: "g", deduplicationId: "1" });
   const sent = sender.send(call, "q.fifo", [whole, message("b", { deduplicationId: "2" })]);
-  await expect(sent).rejects.toThrow("MessageGroupId");
+  await expect(sent).rejects.toThrow("must have a group id");
   expect(await broker.describeQueue(call, "q.fifo")).toMatchObject({ available: 0 });
   expect(show(await sender.send(call, "q.fifo", [whole]))).toEqual([1]);
 });
