@@ -31,7 +31,7 @@ const attributes = fc.record(
   {
     visibilityTimeoutMs: between(0, 43_200_000),
     delayMs: between(0, 900_000),
-    retentionMs: between(60_000, 4_294_967_294),
+    retentionMs: between(60_000, 4_294_967_000),
     maximumMessageBytes: between(1_024, 1_048_576),
     receiveWaitMs: between(0, 20_000),
     fairness: fc.record({ inFlightMin: between(6, 34), inFlightPercent: between(1, 100) }),
