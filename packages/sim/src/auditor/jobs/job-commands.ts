@@ -34,6 +34,8 @@ export type JobSend = SendOptions & LocatedBody;
 export interface FailedAttempt {
   readonly number: number;
   readonly failure: string;
+  /** Whether a redrive has since reset the receive count. */
+  readonly isBeforeRedrive?: boolean;
 }
 
 /** The job record that travels with a message to another Raft group. */
@@ -238,9 +240,10 @@ export function readShippedJob(reader: ByteReader): ShippedJob {
   reader.skip(12);
   reader.text();
   const attempts = Array.from({ length: reader.u8() }, () => {
-    const number = reader.u32();
+    // The highest bit of the number marks an attempt before a redrive.
+    const stored = reader.u32();
     reader.skip(6);
-    return { number, failure: reader.text() };
+    return { number: stored % 2 ** 31, failure: reader.text(), isBeforeRedrive: stored >= 2 ** 31 };
   });
   const isUnique = first >= UNIQUE_RECORD;
   const job = { priority, isUnique, ttlMs, keepResultMs, owner, attempts, followUp: undefined };

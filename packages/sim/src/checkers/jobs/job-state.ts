@@ -127,6 +127,11 @@ function describeMessage(message: Message): string {
 function describeJob(
   job: Pick<typeof PLAIN_JOB, "priority" | "slot" | "progress" | "attempts">,
 ): string {
-  const attempts = job.attempts.map(({ number, failure }) => `${number}: ${failure}`).join(", ");
+  const attempts = job.attempts
+    .map(
+      ({ number, failure, isBeforeRedrive }) =>
+        `${number}${isBeforeRedrive ? " before a redrive" : ""}: ${failure}`,
+    )
+    .join(", ");
   return `${job.priority} priority, slot "${job.slot}", progress "${job.progress}", attempts [${attempts}]`;
 }
