@@ -105,7 +105,7 @@ export const PLANTED_BUGS: readonly EquivalenceBug[] = [
     patches: [
       {
         file: "client/src/producer/sender.ts",
-        find: "attemptFailed: this.#checkPartitions,",
+        find: "attemptFailed: this.#attemptFailed,",
         replace: "attemptFailed: () => { head.requestId = this.#ids.next(); },",
       },
     ],
