@@ -12,12 +12,16 @@ export interface HttpNode {
  * Starts a stub of node 1, which leads a cluster of `size` nodes that all advertise its address. It responds to status
  * requests itself, and passes all others to `handler`.
  */
-export async function startAdminNode(handler: RequestListener, size = 1): Promise<HttpNode> {
+export async function startAdminNode(
+  handler: RequestListener,
+  size = 1,
+  level = 9,
+): Promise<HttpNode> {
   const node: HttpNode = await startHttpNode((request, response) => {
     if (request.url?.endsWith("/Status") !== true) return handler(request, response);
     const each = { clientUrl: node.url, healthy: true, version: "0.3.0" };
     const nodes = Array.from({ length: size }, (_, at) => ({ id: at + 1, ...each }));
-    return response.end(JSON.stringify({ clusterId: "dev", leader: 1, nodes }));
+    return response.end(JSON.stringify({ clusterId: "dev", leader: 1, nodes, level }));
   });
   return node;
 }

@@ -21,16 +21,20 @@ test("key set sends the new rights, and prints them below the old ones", async (
 });
 
 test.each([
-  ["keeps the limits that are not given", true, "new limits  5 calls/s, 2 queues\n"],
-  ["fails if the node ignores the limits", false, "too old to change the limits"],
-])("key set %s", async (_title, knowsLimits, expected) => {
+  ["keeps the limits that are not given", 9, "new limits  5 calls/s, 2 queues\n"],
+  ["fails on a cluster that would ignore the limits", 8, "this client needs level 9"],
+])("key set %s", async (_title, level, expected) => {
   const key = { id: "shop", allow: ["send"], limits: { connections: 1, queues: 2 } };
-  const node = await startAdminNode((request, response) => {
-    void json(request).then((body) => {
-      const isApplied = knowsLimits && request.url?.endsWith("/UpdateKey") === true;
-      response.end(JSON.stringify({ key: isApplied ? body : key }));
-    });
-  });
+  const node = await startAdminNode(
+    (request, response) => {
+      void json(request).then((body) => {
+        const isUpdate = request.url?.endsWith("/UpdateKey") === true;
+        response.end(JSON.stringify({ key: isUpdate ? body : key }));
+      });
+    },
+    1,
+    level,
+  );
   onTestFinished(node.close);
   const line = `key set shop --calls-per-second 5 --connections off --endpoint ${node.url}`;
   const { out, err } = await runCommand(line.split(" "));
