@@ -62,7 +62,8 @@ describe.each(CONSUMERS)("%s with a slow handler", (_name, consume) => {
       const cluster = await startJobCluster();
       const { kq, client, queue } = cluster;
       const ttlMs = what === "its time to live" ? 1_500 : 60_000;
-      await queue.sendBatch(["fast", "slow"]);
+      // Groups take turns, so each message has its own, and they are delivered in this order.
+      await queue.sendBatch(["fast", { body: "slow", groupId: "other" }]);
       const { messageId } = await queue.send({
         body: "prefetched",
         slot: "s",

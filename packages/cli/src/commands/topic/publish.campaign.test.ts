@@ -30,12 +30,9 @@ test("publish stores a file or an argument in each matching queue", async () => 
   const { out } = await run("publish", "orders", '{"country":"DE","paid":true}', "--json");
   expect(JSON.parse(out)).toMatchObject({ messageId: expect.any(String) });
   expect(await depths()).toEqual([2, 1, 0]);
-  const [first] = await client.queue("all").receive();
-  expect([[...(first?.body ?? [])], first?.attributes, first?.groupId]).toEqual([
-    [0xff, 0],
-    { a: "1" },
-    "g",
-  ]);
+  const received = await client.queue("all").receive({ maxMessages: 2 });
+  const file = received.find(({ groupId }) => groupId === "g");
+  expect([[...(file?.body ?? [])], file?.attributes]).toEqual([[0xff, 0], { a: "1" }]);
   expect((await run("publish", "all", "hello")).code).toBe(3);
   expect((await run("publish", "all", "hello", "--dry-run")).code).toBe(3);
 });
