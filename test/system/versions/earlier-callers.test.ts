@@ -101,7 +101,7 @@ async function useQueue(client: ClusterClient, name: string): Promise<void> {
     },
     { what: "the dead letter" },
   );
-  await client.redrive(`${name}-dead`);
+  await client.redrive(name);
 
   const texts = Array.from({ length: 200 }, (_, number) => `order ${number}`);
   const handled = new Set<string>();
@@ -110,7 +110,7 @@ async function useQueue(client: ClusterClient, name: string): Promise<void> {
   await expect.poll(() => handled).toEqual(new Set(["fails", ...texts]));
   await worker.stop();
   await expect
-    .poll(async () => (await client.listRedrives(`${name}-dead`))[0])
+    .poll(async () => (await client.listRedrives(name))[0])
     .toMatchObject({ status: "completed", moved: 1 });
   await queue.send("purged");
   await client.purgeQueue(name);
