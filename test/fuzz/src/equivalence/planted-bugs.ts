@@ -91,9 +91,9 @@ export const PLANTED_BUGS: readonly EquivalenceBug[] = [
     rule: "Every node reports the same times.",
     patches: [
       {
-        file: "replica/src/wire/finished.ts",
-        find: "runMs: optional(u48)",
-        replace: "runMs: optional({ ...u48, read: (reader) => u48.read(reader) + 1_000 })",
+        file: "replica/src/wire/self-describing.ts",
+        find: "  return record;",
+        replace: "if (record.runMs !== undefined) record.runMs += 1_000; return record;",
       },
     ],
     focus: "history",
