@@ -54,6 +54,8 @@ export interface JobCounts {
   readonly schedules: number;
   readonly slots: number;
   readonly results: number;
+  /** The waiting parents whose places have not changed for a day. Absent if there are none. */
+  readonly stalledParents?: number | undefined;
 }
 /** The counts of a queue that uses no job feature. */
 export const NO_JOB_COUNTS: JobCounts = {

@@ -50,7 +50,7 @@ export const SCHEDULE: Codec<ScheduleView> = mapped(
 
 /** Added to the index of a result's status if its owner follows. */
 const HAS_OWNER = 128;
-const RESULT_FIELDS = struct<Omit<ResultView, "status" | "owner">>({
+const RESULT_FIELDS = struct<Omit<ResultView, "status" | "owner" | "children" | "waitingAt">>({
   sequence: u48,
   keepsResult: bool,
   value: copied(blob),
@@ -77,7 +77,7 @@ export const JOB_RESULT: Codec<ResultView> = {
 };
 
 /** The job counts of a queue. */
-export const JOB_COUNTS: Codec<JobCounts> = struct<JobCounts>({
+export const JOB_COUNTS: Codec<JobCounts> = struct<Omit<JobCounts, "stalledParents">>({
   availableHigh: u48,
   availableLow: u48,
   limitedGroups: u48,
@@ -88,7 +88,9 @@ export const JOB_COUNTS: Codec<JobCounts> = struct<JobCounts>({
 });
 
 /** The job record of an inspected message. */
-export const JOB_VIEW: Codec<JobView> = frozenStruct<JobView>({
+export const JOB_VIEW: Codec<JobView> = frozenStruct<
+  Omit<JobView, "children" | "waitsForChildren" | "hasPlace">
+>({
   priority: oneOf(PRIORITIES),
   slot: text,
   expiresAt: u48,

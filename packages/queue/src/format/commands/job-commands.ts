@@ -15,6 +15,7 @@
  *                             with the selector "origin", which needs level 6: u48 queue · u48 sequence
  *                             with `RETAINS_FROM_DUE` added to the action, which needs level 6, the delay is a u48
  *                             `INCLUDES_RUNNING`, which also needs level 6, is added in the same way
+ *                             and so is `ACCEPTS_INCOMPLETE`, which needs level 10
  */
 
 import type { ByteReader, ByteWriter, Crc32 } from "@kqueuey/base";
@@ -161,12 +162,16 @@ export interface MessageChange {
   readonly retainsFromDue?: true | undefined;
   /** For "cancel", also cancels a message in flight. For a slot, it cancels both of its messages. */
   readonly includesRunning?: true | undefined;
+  /** For "reschedule", also releases a parent that still waits for its children. */
+  readonly acceptsIncomplete?: true | undefined;
 }
 
 /** The flag for `retainsFromDue` in the action byte. */
 const RETAINS_FROM_DUE = 128;
 /** The flag for `includesRunning` in the action byte. */
 const INCLUDES_RUNNING = 64;
+/** The flag for `acceptsIncomplete` in the action byte. */
+const ACCEPTS_INCOMPLETE = 32;
 
 /** How a `changeMessage` names its message. The order must not change, because the index is persisted. */
 const SELECTORS = ["sequence", "slot", "origin"] as const;
@@ -329,7 +334,8 @@ export function encodeChangeMessage(
   writer.u8(
     MESSAGE_ACTIONS.indexOf(command.action) +
       (retainsFromDue ? RETAINS_FROM_DUE : 0) +
-      (command.includesRunning ? INCLUDES_RUNNING : 0),
+      (command.includesRunning ? INCLUDES_RUNNING : 0) +
+      (command.acceptsIncomplete ? ACCEPTS_INCOMPLETE : 0),
   );
   if (retainsFromDue) writer.u48(delayMs);
   else writer.u32(delayMs);
@@ -350,9 +356,11 @@ export function encodeChangeMessage(
 /** Reads the fields of a `changeMessage`. */
 export function readChangeMessage(reader: ByteReader): MessageChange {
   const byte = reader.u8();
-  const action = MESSAGE_ACTIONS[byte % INCLUDES_RUNNING];
+  const action = MESSAGE_ACTIONS[byte % ACCEPTS_INCOMPLETE];
   const includesRunning = (byte & INCLUDES_RUNNING) !== 0 || undefined;
   if (includesRunning && (action === "reschedule" || action === "retry")) reader.fail();
+  const acceptsIncomplete = (byte & ACCEPTS_INCOMPLETE) !== 0 || undefined;
+  if (acceptsIncomplete && action !== "reschedule") reader.fail();
   const retainsFromDue = byte >= RETAINS_FROM_DUE || undefined;
   const delayMs = retainsFromDue ? reader.u48() : reader.u32();
   if (action === undefined || delayMs > DUE_MS_MAX) reader.fail();
@@ -360,7 +368,8 @@ export function readChangeMessage(reader: ByteReader): MessageChange {
   const message = selector === "slot" ? decodeSlotName(reader) : reader.u48();
   const origin =
     selector === "origin" ? { queue: reader.u48(), sequence: reader.u48() } : undefined;
-  return { action: action ?? "cancel", delayMs, retainsFromDue, includesRunning, message, origin };
+  const flags = { retainsFromDue, includesRunning, acceptsIncomplete };
+  return { action: action ?? "cancel", delayMs, message, origin, ...flags };
 }
 
 function readLeases<Item>(reader: ByteReader, read: (isFlagged: true | undefined) => Item): Item[] {

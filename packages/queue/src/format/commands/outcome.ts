@@ -5,6 +5,7 @@
 
 import type { ClusterTimeMs, DurationMs, GroupId, LogIndex } from "@kqueuey/base";
 import type { EnvelopeOrigin } from "../envelopes/shown-record.ts";
+import type { ChildCounts } from "../fan-in/child-counts.ts";
 import type { QueueId, Sequence } from "../ids.ts";
 
 /** Why a command was rejected. A rejected command changes nothing. */
@@ -168,6 +169,10 @@ export interface GrantedOutcome {
   readonly crashedTwice?: Uint8Array | undefined;
   /** The `Job.batchCap` of each message, or 0. Absent if no message has one. */
   readonly batchCaps?: Uint16Array | undefined;
+  /** The counts of each message that is a parent, as they were at its release. Absent if no message is one. */
+  readonly children?: readonly (ChildCounts | undefined)[] | undefined;
+  /** 1 for each message that holds a place in a parent, and otherwise 0. Absent if it is 0 for all. */
+  readonly hasPlace?: Uint8Array | undefined;
 }
 
 /** Whether a message is dead-lettered if this attempt fails. A suspect is, and its previous two attempts crashed. */
@@ -262,6 +267,8 @@ export const JOB_RESULTS = [
   "skipped",
   // `changeMessage`, if a dead letter cannot return because its slot is occupied
   "slot-conflict",
+  // `changeMessage`, if a reschedule names a waiting parent and does not accept incomplete work
+  "waits-for-children",
 ] as const;
 /** One of `JOB_RESULTS`. */
 export type JobResult = (typeof JOB_RESULTS)[number];

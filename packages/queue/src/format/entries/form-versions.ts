@@ -107,11 +107,15 @@ export function partitionVersion(command: Uint8Array, fields: number): number {
   return [isByGroup, keepsCount, removesLimit, removesMaxMessages].includes(true) ? 7 : 5;
 }
 
-/** A `changeMessage` needs version 7 if it has the id of its message, or a flag in its action byte. */
+/**
+ * A `changeMessage` needs version 7 if it has the id of its message or a flag in its action byte, and version 11 if it
+ * accepts incomplete work.
+ */
 export function changeMessageVersion(command: Uint8Array, fields: number): number {
-  const { origin, retainsFromDue, includesRunning } = readChangeMessage(
+  const { origin, retainsFromDue, includesRunning, acceptsIncomplete } = readChangeMessage(
     new ByteReader(command, fields),
   );
+  if (acceptsIncomplete) return 11;
   return origin !== undefined || retainsFromDue || includesRunning ? 7 : 6;
 }
 

@@ -1,8 +1,9 @@
 /** Looks up the state or the result of one message by its id. */
 
-import { toHex } from "@kqueuey/base";
+import { type GroupId, toHex } from "@kqueuey/base";
 import { firstSequenceOf } from "../../apply/results/results.ts";
-import type { QueueId } from "../../format/ids.ts";
+import type { ChildCounts } from "../../format/fan-in/child-counts.ts";
+import type { QueueId, Sequence } from "../../format/ids.ts";
 import type { Core } from "../../state/core.ts";
 import { locate } from "../../state/message-location.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
@@ -31,6 +32,12 @@ export interface ResultView {
   readonly failure: string;
   /** The access key that sent the message, if the message keeps a result and was sent from feature level 6 on. */
   readonly owner?: string | undefined;
+  /** Set for a parent. The counts stop changing when it is released. */
+  readonly children?: ChildCounts | undefined;
+  /** The address that children must name. It is set only while a parent waits. */
+  readonly waitingAt?:
+    | { readonly group: GroupId; readonly queueId: QueueId; readonly sequence: Sequence }
+    | undefined;
 }
 
 const UNKNOWN: ResultView = {
