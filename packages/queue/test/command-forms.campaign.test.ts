@@ -184,6 +184,14 @@ raiseLevel, to 9                13     9ea0fd6f  10             1           []  
 complete, with predecessors     58     5f7d489a  10             1           []            5
 complete, result omitted        36     6299a9cc  10             1           []            5
 sendJobs, from an outbox        76     7a125eaa  10             1           [56]          5
+sendJobs, parent                57     570350ff  11             1           [37]          5
+sendJobs, child                 71     f586e03f  11             1           [51]          5
+sendKeyed, child                208    38861a92  11             3           [101 188]     5
+complete, heir                  72     9aade10c  11             2           [52]          5
+deliver, child                  148    eb675f1e  11             1           [130]         5
+deliver, parent                 158    b13e6a49  11             1           [140]         5
+reportChildren                  32     e33b3fae  11             1           []            3
+clearReports                    32     12e13a04  11             1           []            3
 `;
 
 /** The retry record of each kind of command, except for a receive, whose retry depends on its leases. */
@@ -254,6 +262,8 @@ dropSchedules     59             done                yes
 claimKey          1              sent                yes
 limitMemory       80             done                yes
 holdGroups        52             done                yes
+reportChildren    126            done                yes
+clearReports      127            done                yes
 `;
 
 const KINDS = new Set(Object.values(COMMAND_FORMS).map((command) => validated(command).kind));

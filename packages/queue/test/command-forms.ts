@@ -12,10 +12,12 @@ import { encodeReportRoom, encodeShip } from "../src/format/transfers/transfer-c
 import {
   DEFAULT_ATTRIBUTES,
   DELIVERY,
+  encodeClearReports,
   encodeHoldGroups,
   encodeKeyedBatch,
   encodeReceive,
   encodeRecoverGroup,
+  encodeReportChildren,
   encodeReserveQueue,
   encodeSetQueue,
   encodeStartMove,
@@ -30,6 +32,7 @@ import {
   queueId,
   type ReserveQueueCommand,
   type SetQueueCommand,
+  sequence,
 } from "../src/index.ts";
 import { encodeCommand as command, keyOf, recordOf } from "./commands.ts";
 import {
@@ -75,6 +78,11 @@ const order = { source: 7, sequence: 8 };
 const fromOutbox = { slot: "s", outboxOrder: order };
 const imported = { slot: "s", imported: { order, lookupKey: keyOf("k") } };
 const movedSlot = { name: "s", leftAtMs: 5 };
+const parent = { group: groupId(2), queueId: queueId(3), sequence: sequence(4) };
+const place = { index: 1_030, ...parent };
+const reports = [{ parent, number: 1, bits: new Uint8Array(256).with(1, 0x20).with(3, 1) }];
+const counts = { total: 9, done: 7, failed: 2, failedIndexes: [3, 5] };
+const children = { allowFailures: true, changedAt: 6, isWaiting: false, ...counts };
 const change = { op: "changeMessage", queue, message: 1 } as const;
 const tick = { op: "fireSchedule", queue, name: "n", version: 1, tickMs: 2, nextMs: 3 } as const;
 
@@ -407,6 +415,29 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
     queue,
     messages: [{ ...fromOutbox, ...inTransit }],
   }),
+  "sendJobs, parent": encodeJobCommand({
+    op: "sendJobs",
+    queue,
+    messages: [{ children: 9, allowFailures: true }],
+  }),
+  "sendJobs, child": encodeJobCommand({ op: "sendJobs", queue, messages: [{ place }] }),
+  "sendKeyed, child": encodeKeyedBatch({
+    isPublish: false,
+    parts: ["a", "b"].map((id) =>
+      encodeJobCommand({ op: "sendJobs", queue, messages: [{ place }], id }),
+    ),
+    ...keyedBatch,
+  }),
+  "complete, heir": encodeJobCommand({
+    op: "complete",
+    queue,
+    lease: [1, 2],
+    messages: [{ target: 2, inheritsParent: true }],
+  }),
+  "deliver, child": deliverJob({ place }),
+  "deliver, parent": deliverJob({ children }),
+  reportChildren: encoded((writer) => encodeReportChildren(writer, reports)),
+  clearReports: encoded((writer) => encodeClearReports(writer, reports)),
 };
 
 /** Returns the cells of a table whose columns are separated by two or more spaces, without its heading. */

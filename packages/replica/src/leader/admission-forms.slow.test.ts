@@ -168,6 +168,14 @@ raiseLevel, to 9                9        admitted         direct
 complete, with predecessors     9        admitted         direct
 complete, result omitted        9        waits            direct
 sendJobs, from an outbox        9        STORAGE_FULL     direct
+sendJobs, parent                10       STORAGE_FULL     direct
+sendJobs, child                 10       STORAGE_FULL     direct
+sendKeyed, child                10       STORAGE_FULL     direct
+complete, heir                  10       waits            direct
+deliver, child                  10       STORAGE_FULL     direct
+deliver, parent                 10       STORAGE_FULL     direct
+reportChildren                  10       admitted         direct
+clearReports                    10       admitted         direct
 `;
 
 const LEVELS = Array.from({ length: LEVEL_MAX }, (_, index) => index + 1);

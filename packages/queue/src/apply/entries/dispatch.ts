@@ -2,7 +2,7 @@
 
 import type { CommandKind } from "../../format/commands/command.ts";
 import type { Core } from "../../state/core.ts";
-import type { Call } from "../call.ts";
+import { type Call, finish } from "../call.ts";
 import { applyCatalogueStep, applyReserve } from "../catalogue/catalogue-steps.ts";
 import { applyAdvancePartition, applyPartitionQueue } from "../catalogue/generations.ts";
 import { applyConfirmSync, applyToRemoteQueue } from "../catalogue/remote-admin.ts";
@@ -93,6 +93,8 @@ const APPLY: Readonly<Record<CommandKind, Apply>> = {
   settleShipment: applySettleShipment,
   recall: applyRecall,
   reportRoom: applyReportRoom,
+  reportChildren: (_core, call) => finish(call, false),
+  clearReports: (_core, call) => finish(call, false),
   sendJobs: applySendJobs,
   sendFifoJobs: applySendJobs,
   extendJobs: applyExtendJobs,

@@ -91,6 +91,8 @@ export const COMMAND = {
   removeMessages: 123,
   sendKeyed: 124,
   publishKeyed: 125,
+  reportChildren: 126,
+  clearReports: 127,
 } as const;
 
 /** The name of a command. */

@@ -199,6 +199,7 @@ export function readSendJobs(reader: ByteReader, isFifo: boolean): LocatedJob[] 
 function readMessage(reader: ByteReader, isFifo: boolean): LocatedJob {
   const options = decodeOptions(reader);
   if (isFifo && (options.groupKey === undefined || options.retainsFromDue)) reader.fail();
+  if (isFifo && options.children !== undefined) reader.fail();
   const offset = reader.position;
   walkBodyRecord(reader);
   return { options, offset, length: reader.position - offset };
@@ -316,6 +317,9 @@ export function readComplete(reader: ByteReader): Completion {
     const isFifo = decodeFlag(reader);
     if (target === 0) reader.fail();
     const { options, offset, length } = readMessage(reader, isFifo);
+    if (options.children !== undefined) reader.fail();
+    if (options.inheritsParent && messages.some((each) => each.options.inheritsParent))
+      reader.fail();
     messages.push({ target, isFifo, options, offset, length });
   }
   const predecessors: Uint8Array[] = [];

@@ -17,8 +17,10 @@ import {
   readSendJobs,
 } from "../commands/job-commands.ts";
 import { hasWorkerFlags } from "../commands/lease-flags.ts";
+import { usesFanIn } from "../fan-in/place.ts";
 import { entryVersionOfLevel } from "../level-rules.ts";
 import { SHIPMENT_MESSAGES_MAX } from "../limits.ts";
+import { hasFanIn } from "../messages/job-record.ts";
 import { readPartitionQueue } from "../partitions/partition-commands.ts";
 import { decodeAttributes, decodeTexts, type QueueAttributeChanges } from "../queues/attributes.ts";
 import { jobAttributesLevel } from "../queues/job-attributes.ts";
@@ -137,10 +139,11 @@ export function releaseJobsVersion(command: Uint8Array, fields: number): number 
 /**
  * A `sendJobs` needs version 7 if a message has an owner, or its retention period counts from its due time. It needs
  * version 8 if a message has a time in transit, version 9 if one is imported or unique, and version 10 if one has its
- * order in an outbox.
+ * order in an outbox. The options of fan-in need version 11.
  */
 export function sendJobsVersion(command: Uint8Array, fields: number): number {
   const messages = readSendJobs(new ByteReader(command, fields), false);
+  if (messages.some(({ options }) => usesFanIn(options))) return 11;
   if (messages.some(({ options }) => options.outboxOrder !== undefined)) return 10;
   if (messages.some(({ options }) => options.imported !== undefined || options.isUnique)) return 9;
   if (messages.some(({ options }) => options.transitMs !== undefined)) return 8;
@@ -151,10 +154,11 @@ export function sendJobsVersion(command: Uint8Array, fields: number): number {
 
 /**
  * A `complete` needs version 7 if a follow-up message is keyed or retained from its due time, and 9 if it is unique.
- * With predecessors or an omission reason, it needs version 10.
+ * With predecessors or an omission reason, it needs version 10, and with the options of fan-in version 11.
  */
 export function completeVersion(command: Uint8Array, fields: number): number {
   const { messages, predecessors, omissionReason } = readComplete(new ByteReader(command, fields));
+  if (messages.some(({ options }) => usesFanIn(options))) return 11;
   if (predecessors.length > 0 || omissionReason !== "") return 10;
   if (messages.some(({ options }) => options.isUnique)) return 9;
   return messages.some((each) => isRetainedFromDue(each) || isKeyedFollowUp(each)) ? 7 : 6;
@@ -195,12 +199,14 @@ export function raiseLevelVersion(command: Uint8Array, fields: number): number {
 /**
  * A `deliver` needs version 6 if a message uses job control, version 7 for a moved slot or as a `complete` does, and
  * version 8 if a copy has a failure reason. A moved slot needs version 9 if it has an order or changes its queue,
- * and so does a unique message. The sources of dead letters and the matches that keep their copies need version 11.
+ * and so does a unique message. The sources of dead letters and the matches that keep their copies need version 11,
+ * and so do children and parents.
  */
 export function deliverVersion(command: Uint8Array, fields: number): number {
   const { messages, copies } = readDeliver(new ByteReader(command, fields));
   if (copies?.sources !== undefined) return 11;
   if (messages.some((each) => each?.publish !== undefined && hasKeptMatch(each.publish))) return 11;
+  if (messages.some((each) => hasFanIn(each?.envelope.job))) return 11;
   for (const message of messages) {
     const job = message?.envelope.job;
     if (job?.isUnique || job?.followUp?.options.isUnique) return 9;

@@ -6,22 +6,30 @@ import { partsOf, walkKeyedBatch } from "../commands/keyed-batch.ts";
 import { PUBLISH_COPIES_MAX } from "../limits.ts";
 import { countMatches, readPublish } from "../topics/publish-commands.ts";
 import type { CommandRow, CommandRows } from "./command-row.ts";
+import { sendJobsVersion } from "./form-versions.ts";
 import { MESSAGE_ROWS } from "./message-rows.ts";
 import { publishVersion, TOPIC_ROWS } from "./topic-rows.ts";
 
 /** See command-table.ts for the rules that every row must follow. */
 export const KEYED_ROWS: CommandRows<"sendKeyed" | "publishKeyed"> = {
-  sendKeyed: rowOf({
-    [COMMAND.send]: MESSAGE_ROWS.send,
-    [COMMAND.sendGrouped]: MESSAGE_ROWS.sendGrouped,
-    [COMMAND.sendJobs]: MESSAGE_ROWS.sendJobs,
-  }),
+  sendKeyed: {
+    ...rowOf({
+      [COMMAND.send]: MESSAGE_ROWS.send,
+      [COMMAND.sendGrouped]: MESSAGE_ROWS.sendGrouped,
+      [COMMAND.sendJobs]: MESSAGE_ROWS.sendJobs,
+    }),
+    version: (command) => (partsOf(command).some(needsFanIn) ? 11 : 9),
+  },
   publishKeyed: {
     ...rowOf({ [COMMAND.publish]: TOPIC_ROWS.publish }),
     version: (command) =>
       Math.max(9, ...partsOf(command).map((part) => publishVersion(part, fieldsOffset(part)))),
   },
 };
+
+function needsFanIn(part: Uint8Array): boolean {
+  return part[0] === COMMAND.sendJobs && sendJobsVersion(part, fieldsOffset(part)) === 11;
+}
 
 /** `parts` has the rows of the permitted parts by kind byte. The row's version must cover all their forms. */
 function rowOf(parts: Readonly<Record<number, CommandRow>>): CommandRow {

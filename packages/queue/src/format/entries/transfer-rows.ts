@@ -1,5 +1,6 @@
-/** The part of the command table for the commands that transfer messages between Raft groups. */
+/** The part of the command table for the commands that transfer messages and reports between Raft groups. */
 
+import { readChildReports } from "../fan-in/report-commands.ts";
 import {
   countShipped,
   readRecall,
@@ -9,7 +10,7 @@ import {
   walkDeliver,
 } from "../transfers/transfer-commands.ts";
 import { DELIVERED_BODIES } from "./command-bodies.ts";
-import type { CommandRows } from "./command-row.ts";
+import type { CommandRow, CommandRows } from "./command-row.ts";
 import { one } from "./command-row.ts";
 import {
   deliverVersion,
@@ -18,9 +19,23 @@ import {
   shipVersion,
 } from "./form-versions.ts";
 
+const REPORTS_ROW: CommandRow = {
+  version: 11,
+  target: "group",
+  walk: (reader) => readChildReports(reader).length,
+  bodies: "none",
+  replay: "done",
+};
+
 /** See command-table.ts for the rules that every row must follow. */
 export const TRANSFER_ROWS: CommandRows<
-  "ship" | "deliver" | "settleShipment" | "recall" | "reportRoom"
+  | "ship"
+  | "deliver"
+  | "settleShipment"
+  | "recall"
+  | "reportRoom"
+  | "reportChildren"
+  | "clearReports"
 > = {
   ship: {
     version: shipVersion,
@@ -57,4 +72,6 @@ export const TRANSFER_ROWS: CommandRows<
     bodies: "none",
     replay: "done",
   },
+  reportChildren: REPORTS_ROW,
+  clearReports: REPORTS_ROW,
 };

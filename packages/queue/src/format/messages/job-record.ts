@@ -4,6 +4,14 @@
  */
 import { type ByteReader, type ByteWriter, decodeUtf8 } from "@kqueuey/base";
 import {
+  type ChildProgress,
+  decodeChildProgress,
+  decodePlace,
+  encodeChildProgress,
+  encodePlace,
+  type Place,
+} from "../fan-in/place.ts";
+import {
   ATTEMPTS_MAX,
   CLUSTER_TIME_END,
   COMMAND_OPERATIONS_MAX,
@@ -88,6 +96,10 @@ export interface Job {
   readonly tokenMin?: number;
   /** Set if the message was part of a batch that failed: the size of the largest batch that it may join. */
   readonly batchCap?: number;
+  /** Set for a child or an heir, also while it is in an outbox or is a dead letter. It needs feature level 10. */
+  readonly place?: Place | undefined;
+  /** Set for a parent, also after its release. It needs feature level 10. */
+  readonly children?: ChildProgress | undefined;
   /** The most recent failed attempts, oldest first. */
   readonly attempts: readonly Attempt[];
   readonly followUp: FollowUp | undefined;
@@ -137,24 +149,49 @@ const HAS_ORDER = 4;
 const CHANGES_QUEUE = 8;
 /** From feature level 9, this tag and a `SlotSend` can precede the last part. */
 const SLOT_SEND = 16;
+/** From feature level 10, these tags and their fields can precede the `SlotSend` and the last part, in this order. */
+const PLACE = 32;
+const CHILDREN = 64;
 /** Added to the number of an attempt if `isBeforeRedrive` is set. */
 const IS_BEFORE_REDRIVE = 2 ** 31;
 
 /** Returns the record of a new message, or undefined if it needs none. */
 export function jobFor(options: JobOptions): Job | undefined {
   const { priority = "normal", ttlMs = 0, keepResultMs = 0, slot = "" } = options;
-  if (ttlMs === 0 && keepResultMs === 0 && slot === "") return PRIORITY_ONLY[priority];
-  const base = options.isUnique ? UNIQUE_JOB : PLAIN_JOB;
+  const base = baseOf(options, newProgress(options));
+  if (ttlMs === 0 && keepResultMs === 0 && slot === "" && !hasFanIn(base))
+    return PRIORITY_ONLY[priority];
   return { ...base, priority, ttlMs, keepResultMs, owner: options.owner, slot };
+}
+
+/** Returns the progress of a new parent. The caller that stores the parent sets `changedAt`. */
+function newProgress({ children: total, allowFailures }: JobOptions): ChildProgress | undefined {
+  if (total === undefined) return undefined;
+  const counts = { total, done: 0, failed: 0, failedIndexes: [] };
+  return { allowFailures: allowFailures === true, changedAt: 0, isWaiting: total > 0, ...counts };
+}
+
+/** Returns a record with only the optional fields that a message keeps for as long as it exists. */
+function baseOf(
+  { isUnique, place }: Pick<JobOptions, "isUnique" | "place">,
+  children: ChildProgress | undefined,
+): Job {
+  const base = isUnique ? UNIQUE_JOB : PLAIN_JOB;
+  return place === undefined && children === undefined ? base : { place, children, ...base };
+}
+
+/** Whether a record is that of a child or a parent. */
+export function hasFanIn(job: Pick<Job, "place" | "children"> | undefined): boolean {
+  return job !== undefined && (job.place !== undefined || job.children !== undefined);
 }
 
 /** Returns what a message keeps when it moves to another queue. moved-jobs.ts suspends and resumes its options. */
 export function carriedJob(job: Job | undefined): Job | undefined {
   if (job === undefined) return undefined;
   const { priority, ttlMs, movedSlot, keepResultMs, attempts } = job;
-  if (keepResultMs === 0 && attempts.length === 0 && !hasSuspendedOptions(job))
+  if (keepResultMs === 0 && attempts.length === 0 && !hasSuspendedOptions(job) && !hasFanIn(job))
     return PRIORITY_ONLY[priority];
-  const base = job.isUnique ? UNIQUE_JOB : PLAIN_JOB;
+  const base = baseOf(job, job.children);
   return { ...base, priority, ttlMs, movedSlot, keepResultMs, owner: job.owner, attempts };
 }
 
@@ -199,6 +236,14 @@ export function encodeJob(writer: ByteWriter, job: Job): void {
   writer.u48(job.dueAt);
   writer.text(job.progress);
   encodeAttempts(writer, job.attempts);
+  if (job.place !== undefined) {
+    writer.u8(PLACE);
+    encodePlace(writer, job.place);
+  }
+  if (job.children !== undefined) {
+    writer.u8(CHILDREN);
+    encodeChildProgress(writer, job.children);
+  }
   if (job.sent !== undefined) encodeSlotSend(writer, job.sent);
   if (job.movedSlot !== undefined) {
     encodeMovedSlot(writer, job.movedSlot);
@@ -264,6 +309,7 @@ export function decodeJob(reader: ByteReader): Job {
     progress: decodeShortText(reader),
     endsAs: (byte & IS_CANCELLED) === 0 ? undefined : ending,
     attempts: decodeAttempts(reader),
+    ...(reader.peek() >= PLACE && decodeFanIn(reader)),
     ...decodeLastPart(reader),
     ...(batchCap !== undefined && { batchCap }),
     ...((byte & IS_UNIQUE) !== 0 && { isUnique: true }),
@@ -293,6 +339,16 @@ function decodeAttempts(reader: ByteReader): Attempt[] {
 export function attemptOf(stored: number, failedAtMs: number, failure: string): Attempt {
   const attempt = { number: stored % IS_BEFORE_REDRIVE, failedAtMs, failure };
   return stored < IS_BEFORE_REDRIVE ? attempt : { isBeforeRedrive: true, ...attempt };
+}
+
+function decodeFanIn(reader: ByteReader): Pick<Job, "place" | "children"> {
+  const place = skipsTag(reader, PLACE) ? decodePlace(reader) : undefined;
+  return { place, children: skipsTag(reader, CHILDREN) ? decodeChildProgress(reader) : undefined };
+}
+
+/** Advances past the next byte if it is `tag`, and returns whether it was. */
+function skipsTag(reader: ByteReader, tag: number): boolean {
+  return reader.peek() === tag && reader.u8() === tag;
 }
 
 function decodeLastPart(reader: ByteReader): Pick<Job, "followUp" | "movedSlot" | "sent"> {

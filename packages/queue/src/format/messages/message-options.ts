@@ -11,11 +11,19 @@
  * Another flag marks a unique message, which can have an owner although the time to keep its result is 0.
  *
  * From feature level 9, a further flag announces [12 bytes order in the outbox · u48 time in transit] at the very end.
+ *
+ * From feature level 10, another flag announces the options of fan-in (see place.ts), directly after the priority.
  */
 
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
 import { durationMs, durationWord } from "../duration.ts";
+import {
+  decodeFanInOptions,
+  encodeFanInOptions,
+  type FanInOptions,
+  usesFanIn,
+} from "../fan-in/place.ts";
 import { KEY_BYTES } from "../keys.ts";
 import { DELAY_MS_MAX, DUE_MS_MAX, KEEP_RESULT_MS_MAX, SLOT_LENGTH_MAX } from "../limits.ts";
 import { decodeSendOrder, encodeSendOrder, type SendOrder } from "./send-order.ts";
@@ -26,7 +34,7 @@ export const PRIORITIES = ["high", "normal", "low"] as const;
 export type Priority = (typeof PRIORITIES)[number];
 
 /** The job control options of a message. */
-export interface JobOptions {
+export interface JobOptions extends FanInOptions {
   /** Ignored in a FIFO queue, like `slot`. */
   readonly priority?: Priority | undefined;
   /** The time to live, from when the message first becomes available: 1 to 2^32 - 1. */
@@ -88,6 +96,7 @@ const FROM_DUE_TIME = 0xffff_ffff;
 /** In place of a time to live, this word announces a u48 time in transit, which the time to live follows. */
 const AFTER_TRANSIT = 0;
 
+const USES_FAN_IN = 0x08;
 const FROM_OUTBOX = 0x10;
 const IS_UNIQUE = 0x20;
 const HAS_ORDER = 0x40;
@@ -102,6 +111,7 @@ export function encodeOptions(writer: ByteWriter, options: MessageOptions): void
   const { delayMs, groupKey, deduplicationKey, ttlMs, slot, isUnique, imported } = options;
   const { outboxOrder } = options;
   const flags =
+    (usesFanIn(options) ? USES_FAN_IN : 0) |
     bit(outboxOrder, FROM_OUTBOX) |
     bit(isUnique, IS_UNIQUE) |
     bit(imported?.order, HAS_ORDER) |
@@ -127,6 +137,7 @@ export function encodeOptions(writer: ByteWriter, options: MessageOptions): void
   if (groupKey !== undefined) writeKey(writer, groupKey);
   if (deduplicationKey !== undefined) writeKey(writer, deduplicationKey);
   if (priority !== undefined) writer.u8(PRIORITIES.indexOf(priority) | flags);
+  if ((flags & USES_FAN_IN) !== 0) encodeFanInOptions(writer, options);
   if (ttlMs !== undefined && options.transitMs !== undefined && outboxOrder === undefined) {
     writer.u32(AFTER_TRANSIT);
     writer.u48(options.transitMs);
@@ -190,8 +201,9 @@ export function decodeOptions(reader: ByteReader): MessageOptions {
   const groupKey = (mask & HAS.group) === 0 ? undefined : reader.raw(KEY_BYTES);
   const deduplicationKey = (mask & HAS.deduplication) === 0 ? undefined : reader.raw(KEY_BYTES);
   const priorityByte = (mask & HAS.priority) === 0 ? 0 : reader.u8();
-  if (priorityByte % FROM_OUTBOX >= PRIORITIES.length) reader.fail();
-  const priority = (mask & HAS.priority) === 0 ? undefined : PRIORITIES[priorityByte % FROM_OUTBOX];
+  if (priorityByte % USES_FAN_IN >= PRIORITIES.length) reader.fail();
+  const priority = (mask & HAS.priority) === 0 ? undefined : PRIORITIES[priorityByte % USES_FAN_IN];
+  const fanIn = (priorityByte & USES_FAN_IN) === 0 ? undefined : decodeFanInOptions(reader);
   const ttlWord = (mask & HAS.ttl) === 0 ? undefined : reader.u32();
   const transitMs = ttlWord === AFTER_TRANSIT ? reader.u48() : undefined;
   const options: MessageOptions = {
@@ -211,7 +223,12 @@ export function decodeOptions(reader: ByteReader): MessageOptions {
   if (isUnique && options.slot === undefined) reader.fail();
   if ((keepResultMs === 0 && !isUnique) || keepResultMs > KEEP_RESULT_MS_MAX) reader.fail();
   const timed = transitMs === undefined ? options : { transitMs, ...options };
-  const marked = isUnique ? { isUnique, ...timed } : timed;
+  let marked = isUnique ? { isUnique, ...timed } : timed;
+  if (fanIn !== undefined) {
+    if (isUnique || priorityByte >= HAS_ORDER) reader.fail();
+    if (fanIn.children !== undefined && (options.slot !== undefined || delayMs > 0)) reader.fail();
+    marked = { ...fanIn, ...marked };
+  }
   if ((priorityByte & FROM_OUTBOX) !== 0) {
     if (priorityByte >= HAS_ORDER || transitMs !== undefined) reader.fail();
     return { outboxOrder: decodeSendOrder(reader), transitMs: reader.u48(), ...marked };

@@ -3,7 +3,7 @@
  * differ between them are kept in columns. The page has one timer, for the time to live that ends first. A message
  * with a time to live therefore needs no object of its own.
  */
-import type { Job } from "../../format/messages/job-record.ts";
+import { hasFanIn, type Job } from "../../format/messages/job-record.ts";
 import { TimerColumn } from "../timers/timer-column.ts";
 
 /** The number of different records that a page offers for sharing. */
@@ -21,6 +21,9 @@ const BYTES = {
   sent: 60,
   attempt: 110,
   followUp: 600,
+  place: 72,
+  children: 130,
+  failedIndex: 8,
 } as const;
 
 /** The job records of a page, by position. */
@@ -112,18 +115,24 @@ export function textBytes(text: string): number {
   return /[\u0100-\uffff]/.test(text) ? 2 * text.length : text.length;
 }
 
-function bytesOf({ owner = "", slot, sent, movedSlot, progress, attempts, followUp }: Job): number {
+function bytesOf(job: Job): number {
+  const { owner = "", slot, sent, movedSlot, progress, attempts, followUp, children } = job;
   let bytes = BYTES.record + owner.length + textBytes(progress);
   if (slot !== "") bytes += BYTES.slot + slot.length;
   if (sent !== undefined) bytes += sent.order === undefined ? BYTES.sent : 2 * BYTES.sent;
   if (movedSlot !== undefined) bytes += BYTES.slot + movedSlot.name.length;
   if (followUp !== undefined) bytes += BYTES.followUp;
+  if (job.place !== undefined) bytes += BYTES.place;
+  if (children !== undefined)
+    bytes += BYTES.children + children.failedIndexes.length * BYTES.failedIndex;
   for (const { failure } of attempts) bytes += BYTES.attempt + textBytes(failure);
   return bytes;
 }
 
-function hasOwnState({ slot, movedSlot, progress, attempts, followUp }: Job): boolean {
+function hasOwnState(job: Job): boolean {
+  const { slot, movedSlot, progress, attempts, followUp } = job;
   return (
+    hasFanIn(job) ||
     slot !== "" ||
     movedSlot !== undefined ||
     progress !== "" ||
