@@ -9,6 +9,7 @@ const REASONS: Readonly<Record<ErrorReason, string>> = {
   "batch-changed": "A [batch key](native.md#batch-keys) was used for a different batch.",
   "batch-expired":
     "A batch key is more than 23 hours old. An earlier attempt may have stored the batch.",
+  "children-incomplete": "The call would have released a parent whose children are not all done.",
   "content-changed":
     "An earlier attempt with this request id stored other messages, or only some of these.",
   "deduplication-id-required": "The FIFO queue needs a deduplication id for each message.",

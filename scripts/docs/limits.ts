@@ -101,6 +101,7 @@ export const JOB_LIMITS_TABLE: string = table(
       "Follow-up messages in transit",
       `${count(OUTBOX_FOLLOW_UPS_MAX)} per queue; a worker then keeps its lease and retries`,
     ],
+    ["Children per parent", count(JOB.children.max)],
     [
       "Schedules per queue",
       `${count(SCHEDULES_MAX)}, with intervals of at least ${duration(JOB.scheduleEveryMs.min)}`,

@@ -9,6 +9,7 @@ export type ErrorReason =
   | "backlog-full"
   | "batch-changed"
   | "batch-expired"
+  | "children-incomplete"
   | "content-changed"
   | "deduplication-id-required"
   | "deduplication-scope"
@@ -23,6 +24,7 @@ const REASONS: Readonly<Record<ErrorReason, { readonly code: ErrorCode; readonly
     "backlog-full": { code: "THROTTLED", text: /^the backlog of / },
     "batch-changed": { code: "UNSAFE", text: /^the batch key was used / },
     "batch-expired": { code: "UNSAFE", text: /^the batch key is more than / },
+    "children-incomplete": { code: "UNSAFE", text: /^the message is waiting for its children/ },
     "content-changed": { code: "OUTCOME_UNKNOWN", text: /^an earlier attempt stored / },
     "deduplication-id-required": { code: "INVALID_ARGUMENT", text: /ContentBasedDeduplication/ },
     "deduplication-scope": { code: "INVALID_ATTRIBUTE", text: /deduplicates .*messageGroup/ },

@@ -48,6 +48,7 @@ export type ErrorCode =
   | "TOPIC_EXISTS"
   | "SUBSCRIPTION_NOT_FOUND"
   | "SUBSCRIPTION_EXISTS"
+  | "PARENT_NOT_WAITING"
   | "JOB_FAILED"
   | "RESULT_EXPIRED"
   | "QUEUE_FULL"
@@ -183,6 +184,12 @@ export const ERRORS: Readonly<Record<ErrorCode, ErrorSpec>> = {
     rpc: "already_exists",
     retryable: false,
     doc: "The queue is already subscribed to this topic with different attributes, and the call does not update subscriptions.",
+  },
+  PARENT_NOT_WAITING: {
+    http: 409,
+    rpc: "failed_precondition",
+    retryable: false,
+    doc: "A new child was refused, because its parent is not waiting: the parent has been released, has ended, or was never in the named queue. A producer that repeats its sends after a crash can stop.",
   },
   JOB_FAILED: {
     http: 409,

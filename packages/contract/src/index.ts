@@ -88,6 +88,12 @@ export { errorFromText, errorWithReason, hasReason } from "./error-reasons.ts";
 export type { ErrorCode, ErrorDetails, ErrorSpec } from "./errors.ts";
 export { ERRORS, isErrorCode, KQueueyError } from "./errors.ts";
 export { describeExpiredLease } from "./expired-lease.ts";
+export {
+  describeInvalidFanIn,
+  FAN_IN_RECEIVE_ATTRIBUTES,
+  FAN_IN_SEND_ATTRIBUTES,
+  usesFanIn,
+} from "./fan-in.ts";
 export { compileFilter, type Filter } from "./filters/filter.ts";
 export { FilterError } from "./filters/filter-error.ts";
 export { type FilterAttribute, FilterInput, type FilterScope } from "./filters/filter-input.ts";
@@ -233,6 +239,7 @@ export type { ProtocolVersion } from "./version.ts";
 export { PROTOCOL_HISTORY, PROTOCOL_VERSION, PROTOCOL_VERSION_MIN } from "./version.ts";
 export type { HotAttribute, HotAttributeInput } from "./wire/attributes.ts";
 export { isBinaryType } from "./wire/attributes.ts";
+export type { HotChildCounts } from "./wire/child-counts.ts";
 export type { HotCompletion } from "./wire/completions.ts";
 export {
   decodeCompleteBatchResponse,

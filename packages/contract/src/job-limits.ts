@@ -22,6 +22,7 @@ type JobLimit =
   | "resultsPerCall"
   | "progressBytes"
   | "followUpMessages"
+  | "children"
   | "scheduleNameLength"
   | "scheduleEveryMs"
   | "scheduleMessageBytes"
@@ -50,6 +51,7 @@ export const JOB_LIMITS: Readonly<Record<JobLimit, Range>> = {
   resultsPerCall: { min: 1, max: 64 },
   progressBytes: { min: 0, max: 256 },
   followUpMessages: { min: 0, max: 100 },
+  children: { min: 0, max: 100_000 },
   scheduleNameLength: { min: 1, max: 80 },
   scheduleEveryMs: { min: 1_000, max: 4_294_967_295 },
   scheduleMessageBytes: { min: 1, max: 65_536 },

@@ -147,13 +147,13 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 24,
-    schemas: "d56d63ca6aec5316",
+    schemas: "0d2e3d0927b5d145",
     summary:
       "A retention that is off, lists of queues by retention, interruptions, " +
       "whether a subscription keeps its copies, the source in lists and cancellations of move tasks, " +
       "the maximum length, the time since an expiry and the audit queue in queue statistics, " +
       "the runs and omitted attributes of finished messages, cancelled holders, attempts before a redrive, " +
       "drained nodes and the scope of the access key in the status, " +
-      "the removal of LookService.",
+      "the removal of LookService, parents and children.",
   },
 ];

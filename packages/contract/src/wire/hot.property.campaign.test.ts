@@ -133,6 +133,10 @@ describe("send", () => {
       uniqueSlot: maybe(name),
       maxDelayMs: maybe(u32),
       keepResultMs: maybe(positive),
+      children: maybe(u32),
+      allowFailures: maybe(fc.constant(true)),
+      parent: maybe(fc.record({ queue: text, id: text, index: maybe(u32) }).map(present)),
+      inheritsParent: maybe(fc.constant(true)),
     })
     .map(present)
     .filter((options) => Object.keys(options).length > 0);
@@ -312,6 +316,16 @@ describe("receive", () => {
       keepsResult: maybe(fc.boolean()),
       isResultOptional: maybe(fc.boolean()),
       batchCap: maybe(fc.integer({ min: 1, max: 1_000 })),
+      children: maybe(
+        fc.record({
+          total: u32,
+          done: u32,
+          failed: u32,
+          pending: u32,
+          failedIndexes: fc.array(u32),
+        }),
+      ),
+      hasParent: maybe(fc.boolean()),
     });
     fc.assert(
       fc.property(fc.array(message, { maxLength: 6 }), maybe(text), (messages, pacing) => {
@@ -319,6 +333,7 @@ describe("receive", () => {
           ...present({ pacing }),
           messages: messages.map((m) => ({
             ...present(m),
+            children: m.children && { ...m.children, failedIndexes: [...m.children.failedIndexes] },
             body: { case: "data" as const, value: m.body },
             attributes: m.attributes.map(attributeMessage),
             sentAtMs: BigInt(m.sentAtMs),

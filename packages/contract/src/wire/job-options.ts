@@ -11,11 +11,23 @@ export interface HotJobOptions {
   /** Unlike the other numbers, 0 is a value of its own. */
   readonly maxDelayMs?: number | undefined;
   readonly keepResultMs?: number | undefined;
+  /** The number of children of a parent. 0 is a value of its own. */
+  readonly children?: number | undefined;
+  readonly allowFailures?: boolean | undefined;
+  readonly parent?: HotParentRef | undefined;
+  readonly inheritsParent?: boolean | undefined;
+}
+
+/** The place of a child in its parent. */
+interface HotParentRef {
+  readonly queue: string;
+  readonly id: string;
+  readonly index?: number | undefined;
 }
 
 /** Writes the options as field `field`. */
 export function encodeJobOptions(writer: WireWriter, field: number, job: HotJobOptions): void {
-  const { slot = "", uniqueSlot = "", maxDelayMs } = job;
+  const { slot = "", uniqueSlot = "", maxDelayMs, children, parent } = job;
   const mark = writer.begin(field, slot.length + uniqueSlot.length + 16);
   writer.textFieldUnlessEmpty(1, job.priority ?? "");
   writer.uintFieldUnlessZero(2, job.ttlMs ?? 0);
@@ -23,6 +35,18 @@ export function encodeJobOptions(writer: WireWriter, field: number, job: HotJobO
   if (maxDelayMs !== undefined) writer.uintField(4, maxDelayMs);
   writer.uintFieldUnlessZero(5, job.keepResultMs ?? 0);
   writer.textFieldUnlessEmpty(6, uniqueSlot);
+  if (children !== undefined) writer.uintField(7, children);
+  writer.boolFieldUnlessFalse(8, job.allowFailures === true);
+  if (parent !== undefined) encodeParentRef(writer, parent);
+  writer.boolFieldUnlessFalse(10, job.inheritsParent === true);
+  writer.end(mark);
+}
+
+function encodeParentRef(writer: WireWriter, { queue, id, index }: HotParentRef): void {
+  const mark = writer.begin(9, queue.length + id.length + 8);
+  writer.textFieldUnlessEmpty(1, queue);
+  writer.textFieldUnlessEmpty(2, id);
+  if (index !== undefined) writer.uintField(3, index);
   writer.end(mark);
 }
 
@@ -36,6 +60,7 @@ export function decodeJobOptions(
 ): HotJobOptions | undefined {
   const outer = reader.enter();
   let { priority, ttlMs, slot, uniqueSlot, maxDelayMs, keepResultMs } = earlier ?? NO_OPTIONS;
+  let { children, allowFailures, parent, inheritsParent } = earlier ?? NO_OPTIONS;
   while (reader.next()) {
     if (reader.field === 1) priority = reader.text();
     else if (reader.field === 2) ttlMs = reader.uint32();
@@ -43,10 +68,38 @@ export function decodeJobOptions(
     else if (reader.field === 4) maxDelayMs = reader.uint32();
     else if (reader.field === 5) keepResultMs = reader.uint32();
     else if (reader.field === 6) uniqueSlot = reader.text();
+    else if (reader.field === 7) children = reader.uint32();
+    else if (reader.field === 8) allowFailures = reader.bool();
+    else if (reader.field === 9) parent = decodeParentRef(reader, parent);
+    else if (reader.field === 10) inheritsParent = reader.bool();
     else reader.skip();
   }
   reader.leave(outer);
-  return jobOptionsOf({ priority, ttlMs, slot, uniqueSlot, maxDelayMs, keepResultMs });
+  return jobOptionsOf({
+    priority,
+    ttlMs,
+    slot,
+    uniqueSlot,
+    maxDelayMs,
+    keepResultMs,
+    children,
+    allowFailures,
+    parent,
+    inheritsParent,
+  });
+}
+
+function decodeParentRef(reader: WireReader, earlier: HotParentRef | undefined): HotParentRef {
+  const outer = reader.enter();
+  let { queue, id, index } = earlier ?? NO_PARENT;
+  while (reader.next()) {
+    if (reader.field === 1) queue = reader.text();
+    else if (reader.field === 2) id = reader.text();
+    else if (reader.field === 3) index = reader.uint32();
+    else reader.skip();
+  }
+  reader.leave(outer);
+  return { queue, id, index };
 }
 
 /** Returns the options without the fields that have their protobuf default, or undefined if no field remains. */
@@ -56,10 +109,26 @@ export function jobOptionsOf(job: HotJobOptions): HotJobOptions | undefined {
   const slot = job.slot === "" ? undefined : job.slot;
   const uniqueSlot = job.uniqueSlot === "" ? undefined : job.uniqueSlot;
   const keepResultMs = job.keepResultMs === 0 ? undefined : job.keepResultMs;
-  const { maxDelayMs } = job;
+  const { maxDelayMs, children, parent } = job;
+  const allowFailures = job.allowFailures || undefined;
+  const inheritsParent = job.inheritsParent || undefined;
+  if ((children ?? allowFailures ?? parent ?? inheritsParent) !== undefined)
+    return {
+      priority,
+      ttlMs,
+      slot,
+      uniqueSlot,
+      maxDelayMs,
+      keepResultMs,
+      children,
+      allowFailures,
+      parent,
+      inheritsParent,
+    };
   if ((priority ?? ttlMs ?? slot ?? uniqueSlot ?? maxDelayMs ?? keepResultMs) === undefined)
     return undefined;
   return { priority, ttlMs, slot, uniqueSlot, maxDelayMs, keepResultMs };
 }
 
 const NO_OPTIONS: HotJobOptions = {};
+const NO_PARENT: HotParentRef = { queue: "", id: "" };

@@ -9,7 +9,7 @@ import { malformed, requestTooComplex, WireReader } from "./reader.ts";
 
 /**
  * The maximum number of nested messages in a request, or of objects and arrays in its JSON form. The largest valid
- * request has about 12,000.
+ * request has about 14,000.
  */
 export const REQUEST_OBJECTS_MAX = 16_384;
 const DEPTH_MAX = 32;

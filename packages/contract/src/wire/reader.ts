@@ -19,7 +19,7 @@ const ASCII_LOOP_MAX = 12;
 const GROUP_DEPTH_MAX = 32;
 /**
  * The maximum number of fields in a request, including nested fields and the values of packed lists. The largest valid
- * request, a send of 1,000 messages with ten attributes and all job options each, has about 52,000.
+ * request, a send of 1,000 messages with ten attributes and all job options each, has about 58,000.
  */
 const REQUEST_FIELDS_MAX = 65_536;
 /** More fields than any frame can hold. Unlike `Infinity`, it keeps the counter a small integer. */

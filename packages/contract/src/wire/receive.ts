@@ -5,6 +5,7 @@ import {
   type HotAttribute,
   NO_ATTRIBUTES,
 } from "./attributes.ts";
+import { decodeChildCounts, encodeChildCounts, type HotChildCounts } from "./child-counts.ts";
 import { decodePackedMessages, type HotPackedMessages } from "./packed.ts";
 import { WireReader } from "./reader.ts";
 import { decodeWorkerReport, encodeWorkerReport, type HotWorkerReport } from "./worker-report.ts";
@@ -67,6 +68,10 @@ export interface HotReceivedMessage {
   readonly isResultOptional?: boolean | undefined;
   /** The size of the largest batch that the message may join, if an earlier batch with it has failed. */
   readonly batchCap?: number | undefined;
+  /** Set for a parent. */
+  readonly children?: HotChildCounts | undefined;
+  /** True if the message holds a place in a parent. */
+  readonly hasParent?: boolean | undefined;
 }
 
 /** Writes a ReceiveRequest. */
@@ -188,6 +193,8 @@ export function encodeReceiveResponse(
     if (message.batchCap !== undefined) writer.wideUintField(19, message.batchCap);
     if (message.isResultOptional !== undefined)
       writer.wideUintField(20, Number(message.isResultOptional));
+    if (message.children !== undefined) encodeChildCounts(writer, 21, message.children);
+    if (message.hasParent !== undefined) writer.wideUintField(22, Number(message.hasParent));
     writer.end(mark);
   }
 }
@@ -345,6 +352,12 @@ function decodeOptionalField(
       break;
     case 20:
       message.isResultOptional = reader.bool();
+      break;
+    case 21:
+      message.children = decodeChildCounts(reader);
+      break;
+    case 22:
+      message.hasParent = reader.bool();
       break;
     default:
       reader.skip();

@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/job_types.proto.
  */
 export const file_kqueuey_v1_job_types: GenFile = /*@__PURE__*/
-  fileDesc("ChprcXVldWV5L3YxL2pvYl90eXBlcy5wcm90bxIKa3F1ZXVleS52MSLmAwoNSm9iQXR0cmlidXRlcxIrCgVyZXRyeRgBIAEoCzIXLmtxdWV1ZXkudjEuUmV0cnlQb2xpY3lIAIgBARIlCgVsaW1pdBgCIAEoCzIRLmtxdWV1ZXkudjEuTGltaXRIAYgBARIrCgtncm91cF9saW1pdBgDIAEoCzIRLmtxdWV1ZXkudjEuTGltaXRIAogBARI4Cg9ncm91cF9vdmVycmlkZXMYBCABKAsyGi5rcXVldWV5LnYxLkdyb3VwT3ZlcnJpZGVzSAOIAQESGQoMbWF4X21lc3NhZ2VzGAUgASgNSASIAQESIAoTZGVhZF9sZXR0ZXJfZXhwaXJlZBgGIAEoCEgFiAEBEhwKD3N0cmljdF9wcmlvcml0eRgHIAEoCEgGiAEBEhcKCmhpc3RvcnlfbXMYCCABKA1IB4gBARIVCghhdHRlbXB0cxgMIAEoDUgIiAEBQggKBl9yZXRyeUIICgZfbGltaXRCDgoMX2dyb3VwX2xpbWl0QhIKEF9ncm91cF9vdmVycmlkZXNCDwoNX21heF9tZXNzYWdlc0IWChRfZGVhZF9sZXR0ZXJfZXhwaXJlZEISChBfc3RyaWN0X3ByaW9yaXR5Qg0KC19oaXN0b3J5X21zQgsKCV9hdHRlbXB0cyJxCgtSZXRyeVBvbGljeRISCgppbml0aWFsX21zGAEgASgNEg4KBm1heF9tcxgCIAEoDRIOCgZmYWN0b3IYAyABKAESGwoOaml0dGVyX3BlcmNlbnQYBCABKA1IAIgBAUIRCg9faml0dGVyX3BlcmNlbnQiSAoFTGltaXQSEQoJaW5fZmxpZ2h0GAEgASgNEiMKBHJhdGUYAiABKAsyEC5rcXVldWV5LnYxLlJhdGVIAIgBAUIHCgVfcmF0ZSI0CgRSYXRlEg0KBWNvdW50GAEgASgNEg4KBnBlcl9tcxgCIAEoDRINCgVidXJzdBgDIAEoDSKKAQoOR3JvdXBPdmVycmlkZXMSNgoGZ3JvdXBzGAEgAygLMiYua3F1ZXVleS52MS5Hcm91cE92ZXJyaWRlcy5Hcm91cHNFbnRyeRpACgtHcm91cHNFbnRyeRILCgNrZXkYASABKAkSIAoFdmFsdWUYAiABKAsyES5rcXVldWV5LnYxLkxpbWl0OgI4ASKVAQoKSm9iT3B0aW9ucxIQCghwcmlvcml0eRgBIAEoCRIOCgZ0dGxfbXMYAiABKA0SDAoEc2xvdBgDIAEoCRIZCgxtYXhfZGVsYXlfbXMYBCABKA1IAIgBARIWCg5rZWVwX3Jlc3VsdF9tcxgFIAEoDRITCgt1bmlxdWVfc2xvdBgGIAEoCUIPCg1fbWF4X2RlbGF5X21zIp0BCglKb2JDb3VudHMSFgoOYXZhaWxhYmxlX2hpZ2gYASABKA0SFQoNYXZhaWxhYmxlX2xvdxgCIAEoDRIWCg5saW1pdGVkX2dyb3VwcxgDIAEoDRIWCg5ibG9ja2VkX2dyb3VwcxgEIAEoDRIRCglzY2hlZHVsZXMYBSABKA0SDQoFc2xvdHMYBiABKA0SDwoHcmVzdWx0cxgHIAEoDSLPAQoKSm9iRGV0YWlscxIQCghwcmlvcml0eRgBIAEoCRIRCgRzbG90GAIgASgJSACIAQESGgoNZXhwaXJlc19pbl9tcxgDIAEoBEgBiAEBEisKCGF0dGVtcHRzGAQgAygLMhkua3F1ZXVleS52MS5GYWlsZWRBdHRlbXB0EhUKCHByb2dyZXNzGAUgASgJSAKIAQESFAoMa2VlcHNfcmVzdWx0GAYgASgIQgcKBV9zbG90QhAKDl9leHBpcmVzX2luX21zQgsKCV9wcm9ncmVzcyKfAQoNRmFpbGVkQXR0ZW1wdBIOCgZudW1iZXIYASABKA0SFAoMZmFpbGVkX2F0X21zGAIgASgEEg8KB2ZhaWx1cmUYAyABKAkSEgoFc3RhY2sYBCABKAlIAIgBARITCgZ3b3JrZXIYBSABKAlIAYgBARIZChFpc19iZWZvcmVfcmVkcml2ZRgGIAEoCEIICgZfc3RhY2tCCQoHX3dvcmtlciI5ChFNZXNzYWdlc0luVHJhbnNpdBINCgVjb3VudBgBIAEoDRIVCg1vbGRlc3RfYWdlX21zGAIgASgEQhZaFGtxdWV1ZXkvdjE7a3F1ZXVleXYxYgZwcm90bzM");
+  fileDesc("ChprcXVldWV5L3YxL2pvYl90eXBlcy5wcm90bxIKa3F1ZXVleS52MSLmAwoNSm9iQXR0cmlidXRlcxIrCgVyZXRyeRgBIAEoCzIXLmtxdWV1ZXkudjEuUmV0cnlQb2xpY3lIAIgBARIlCgVsaW1pdBgCIAEoCzIRLmtxdWV1ZXkudjEuTGltaXRIAYgBARIrCgtncm91cF9saW1pdBgDIAEoCzIRLmtxdWV1ZXkudjEuTGltaXRIAogBARI4Cg9ncm91cF9vdmVycmlkZXMYBCABKAsyGi5rcXVldWV5LnYxLkdyb3VwT3ZlcnJpZGVzSAOIAQESGQoMbWF4X21lc3NhZ2VzGAUgASgNSASIAQESIAoTZGVhZF9sZXR0ZXJfZXhwaXJlZBgGIAEoCEgFiAEBEhwKD3N0cmljdF9wcmlvcml0eRgHIAEoCEgGiAEBEhcKCmhpc3RvcnlfbXMYCCABKA1IB4gBARIVCghhdHRlbXB0cxgMIAEoDUgIiAEBQggKBl9yZXRyeUIICgZfbGltaXRCDgoMX2dyb3VwX2xpbWl0QhIKEF9ncm91cF9vdmVycmlkZXNCDwoNX21heF9tZXNzYWdlc0IWChRfZGVhZF9sZXR0ZXJfZXhwaXJlZEISChBfc3RyaWN0X3ByaW9yaXR5Qg0KC19oaXN0b3J5X21zQgsKCV9hdHRlbXB0cyJxCgtSZXRyeVBvbGljeRISCgppbml0aWFsX21zGAEgASgNEg4KBm1heF9tcxgCIAEoDRIOCgZmYWN0b3IYAyABKAESGwoOaml0dGVyX3BlcmNlbnQYBCABKA1IAIgBAUIRCg9faml0dGVyX3BlcmNlbnQiSAoFTGltaXQSEQoJaW5fZmxpZ2h0GAEgASgNEiMKBHJhdGUYAiABKAsyEC5rcXVldWV5LnYxLlJhdGVIAIgBAUIHCgVfcmF0ZSI0CgRSYXRlEg0KBWNvdW50GAEgASgNEg4KBnBlcl9tcxgCIAEoDRINCgVidXJzdBgDIAEoDSKKAQoOR3JvdXBPdmVycmlkZXMSNgoGZ3JvdXBzGAEgAygLMiYua3F1ZXVleS52MS5Hcm91cE92ZXJyaWRlcy5Hcm91cHNFbnRyeRpACgtHcm91cHNFbnRyeRILCgNrZXkYASABKAkSIAoFdmFsdWUYAiABKAsyES5rcXVldWV5LnYxLkxpbWl0OgI4ASKhAgoKSm9iT3B0aW9ucxIQCghwcmlvcml0eRgBIAEoCRIOCgZ0dGxfbXMYAiABKA0SDAoEc2xvdBgDIAEoCRIZCgxtYXhfZGVsYXlfbXMYBCABKA1IAIgBARIWCg5rZWVwX3Jlc3VsdF9tcxgFIAEoDRITCgt1bmlxdWVfc2xvdBgGIAEoCRIVCghjaGlsZHJlbhgHIAEoDUgBiAEBEhYKDmFsbG93X2ZhaWx1cmVzGAggASgIEioKBnBhcmVudBgJIAEoCzIVLmtxdWV1ZXkudjEuUGFyZW50UmVmSAKIAQESFwoPaW5oZXJpdHNfcGFyZW50GAogASgIQg8KDV9tYXhfZGVsYXlfbXNCCwoJX2NoaWxkcmVuQgkKB19wYXJlbnQiRAoJUGFyZW50UmVmEg0KBXF1ZXVlGAEgASgJEgoKAmlkGAIgASgJEhIKBWluZGV4GAMgASgNSACIAQFCCAoGX2luZGV4ImMKC0NoaWxkQ291bnRzEg0KBXRvdGFsGAEgASgNEgwKBGRvbmUYAiABKA0SDgoGZmFpbGVkGAMgASgNEg8KB3BlbmRpbmcYBCABKA0SFgoOZmFpbGVkX2luZGV4ZXMYBSADKA0inQEKCUpvYkNvdW50cxIWCg5hdmFpbGFibGVfaGlnaBgBIAEoDRIVCg1hdmFpbGFibGVfbG93GAIgASgNEhYKDmxpbWl0ZWRfZ3JvdXBzGAMgASgNEhYKDmJsb2NrZWRfZ3JvdXBzGAQgASgNEhEKCXNjaGVkdWxlcxgFIAEoDRINCgVzbG90cxgGIAEoDRIPCgdyZXN1bHRzGAcgASgNIt4CCgpKb2JEZXRhaWxzEhAKCHByaW9yaXR5GAEgASgJEhEKBHNsb3QYAiABKAlIAIgBARIaCg1leHBpcmVzX2luX21zGAMgASgESAGIAQESKwoIYXR0ZW1wdHMYBCADKAsyGS5rcXVldWV5LnYxLkZhaWxlZEF0dGVtcHQSFQoIcHJvZ3Jlc3MYBSABKAlIAogBARIUCgxrZWVwc19yZXN1bHQYBiABKAgSLgoIY2hpbGRyZW4YByABKAsyFy5rcXVldWV5LnYxLkNoaWxkQ291bnRzSAOIAQESIgoVY2hpbGRyZW5fdW5jaGFuZ2VkX21zGAggASgESASIAQESEgoKaGFzX3BhcmVudBgJIAEoCEIHCgVfc2xvdEIQCg5fZXhwaXJlc19pbl9tc0ILCglfcHJvZ3Jlc3NCCwoJX2NoaWxkcmVuQhgKFl9jaGlsZHJlbl91bmNoYW5nZWRfbXMinwEKDUZhaWxlZEF0dGVtcHQSDgoGbnVtYmVyGAEgASgNEhQKDGZhaWxlZF9hdF9tcxgCIAEoBBIPCgdmYWlsdXJlGAMgASgJEhIKBXN0YWNrGAQgASgJSACIAQESEwoGd29ya2VyGAUgASgJSAGIAQESGQoRaXNfYmVmb3JlX3JlZHJpdmUYBiABKAhCCAoGX3N0YWNrQgkKB193b3JrZXIiOQoRTWVzc2FnZXNJblRyYW5zaXQSDQoFY291bnQYASABKA0SFQoNb2xkZXN0X2FnZV9tcxgCIAEoBEIWWhRrcXVldWV5L3YxO2txdWV1ZXl2MWIGcHJvdG8z");
 
 /**
  * The job control attributes of a queue. An update leaves an absent field unchanged. An empty message, 0 or false turns
@@ -211,6 +211,29 @@ export type JobOptions = Message<"kqueuey.v1.JobOptions"> & {
    * nothing is stored, and the result is a duplicate with that message's id.
    */
   uniqueSlot: string;
+
+  /**
+   * Makes the message a parent, which waits until this many children are done: 0 to 100,000. A parent must be in a
+   * standard queue, and cannot have a slot or a delay. This field and the next three require feature level 10.
+   */
+  children?: number | undefined;
+
+  /**
+   * With `children`: the parent is also delivered if children have failed, as soon as none is pending.
+   */
+  allowFailures: boolean;
+
+  /**
+   * Makes the message a child. It is deduplicated by its parent and index, so it cannot have a deduplication id unless
+   * it is itself a parent. The caller needs the right to send to the parent's queue. Error: PARENT_NOT_WAITING.
+   */
+  parent?: ParentRef | undefined;
+
+  /**
+   * For one follow-up message of an acknowledgement: the message takes over the acknowledged child's place, so the
+   * parent waits for it instead. It has no effect if the acknowledged message has no parent.
+   */
+  inheritsParent: boolean;
 };
 
 /**
@@ -219,6 +242,68 @@ export type JobOptions = Message<"kqueuey.v1.JobOptions"> & {
  */
 export const JobOptionsSchema: GenMessage<JobOptions> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_job_types, 5);
+
+/**
+ * The place of a child in its parent.
+ *
+ * @generated from message kqueuey.v1.ParentRef
+ */
+export type ParentRef = Message<"kqueuey.v1.ParentRef"> & {
+  /**
+   * The queue to which the parent was sent.
+   */
+  queue: string;
+
+  /**
+   * The parent's message id.
+   */
+  id: string;
+
+  /**
+   * From 0 to the parent's `children` minus 1. Required.
+   */
+  index?: number | undefined;
+};
+
+/**
+ * Describes the message kqueuey.v1.ParentRef.
+ * Use `create(ParentRefSchema)` to create a new message.
+ */
+export const ParentRefSchema: GenMessage<ParentRef> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_job_types, 6);
+
+/**
+ * The progress of a parent's children. `done`, `failed` and `pending` add up to `total`.
+ *
+ * @generated from message kqueuey.v1.ChildCounts
+ */
+export type ChildCounts = Message<"kqueuey.v1.ChildCounts"> & {
+  total: number;
+
+  done: number;
+
+  /**
+   * The children that ended without an acknowledgement. A redrive can still make them done.
+   */
+  failed: number;
+
+  /**
+   * The children that have not ended, including those that have not been sent yet.
+   */
+  pending: number;
+
+  /**
+   * The indexes of at most 100 failed children.
+   */
+  failedIndexes: number[];
+};
+
+/**
+ * Describes the message kqueuey.v1.ChildCounts.
+ * Use `create(ChildCountsSchema)` to create a new message.
+ */
+export const ChildCountsSchema: GenMessage<ChildCounts> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_job_types, 7);
 
 /**
  * What the job control features currently hold in a queue.
@@ -255,7 +340,7 @@ export type JobCounts = Message<"kqueuey.v1.JobCounts"> & {
  * Use `create(JobCountsSchema)` to create a new message.
  */
 export const JobCountsSchema: GenMessage<JobCounts> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_job_types, 6);
+  messageDesc(file_kqueuey_v1_job_types, 8);
 
 /**
  * The job control state of one message.
@@ -283,6 +368,21 @@ export type JobDetails = Message<"kqueuey.v1.JobDetails"> & {
   progress?: string | undefined;
 
   keepsResult: boolean;
+
+  /**
+   * Set for a parent.
+   */
+  children?: ChildCounts | undefined;
+
+  /**
+   * Set while a parent waits: the time since it was sent or its counts last changed.
+   */
+  childrenUnchangedMs?: bigint | undefined;
+
+  /**
+   * True if the message holds a place in a parent.
+   */
+  hasParent: boolean;
 };
 
 /**
@@ -290,7 +390,7 @@ export type JobDetails = Message<"kqueuey.v1.JobDetails"> & {
  * Use `create(JobDetailsSchema)` to create a new message.
  */
 export const JobDetailsSchema: GenMessage<JobDetails> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_job_types, 7);
+  messageDesc(file_kqueuey_v1_job_types, 9);
 
 /**
  * @generated from message kqueuey.v1.FailedAttempt
@@ -333,7 +433,7 @@ export type FailedAttempt = Message<"kqueuey.v1.FailedAttempt"> & {
  * Use `create(FailedAttemptSchema)` to create a new message.
  */
 export const FailedAttemptSchema: GenMessage<FailedAttempt> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_job_types, 8);
+  messageDesc(file_kqueuey_v1_job_types, 10);
 
 /**
  * Dead letters, retried dead letters and follow-up messages whose target queue has not stored them yet.
@@ -354,5 +454,5 @@ export type MessagesInTransit = Message<"kqueuey.v1.MessagesInTransit"> & {
  * Use `create(MessagesInTransitSchema)` to create a new message.
  */
 export const MessagesInTransitSchema: GenMessage<MessagesInTransit> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_job_types, 9);
+  messageDesc(file_kqueuey_v1_job_types, 11);
 

@@ -418,6 +418,7 @@ export type ExplainMessageResponse = Message<"kqueuey.v1.ExplainMessageResponse"
    * `delayed`; `in_flight`: it is leased to a worker; `blocked`: its group waits for another message;
    * `paused`: the queue is paused; `full`: the FIFO queue has reached its in-flight limit;
    * `limited`: a rate limit, a concurrency limit or a hold delays it; `slot`: its slot has a message in flight;
+   * `children`: it is a parent that waits for its children, which `job.children` counts;
    * `moving`: it is being moved to another queue; `dead_letter`: it is in the dead-letter queue;
    * `gone`: it was deleted, expired or never existed. `text` says which, if the leader knows.
    */
