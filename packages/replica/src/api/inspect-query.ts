@@ -198,7 +198,7 @@ export const ACTIVE_LIMITS = ["rate", "in_flight", "group"] as const;
 /** The queue's rate limit, the queue's concurrency limit, or the limit or hold of a message group. */
 export type ActiveLimit = (typeof ACTIVE_LIMITS)[number];
 
-/** The failures, workers and active limit of a queue or partition. */
+/** The failures, workers, active limit and stalled parents of a queue or partition. */
 export interface QueueActivity {
   readonly id: QueueId;
   /** Failed deliveries and expired leases, in thousandths per second. */
@@ -206,6 +206,8 @@ export interface QueueActivity {
   /** The estimated number of workers in the last 30 to 60 seconds. */
   readonly workers: number;
   readonly limit: ActiveLimit | undefined;
+  /** The waiting parents whose places have not changed for a day. Absent if there are none. */
+  readonly stalledParents?: number;
 }
 
 /** The workers of one partition. They cannot simply be added up, because a worker visits many partitions. */
@@ -217,7 +219,7 @@ export interface PartitionedWorkers {
 
 /** The failures, the workers and the limits of a group's queues. */
 export interface GroupActivity {
-  /** The listed queues and partitions that have failures, workers or an active limit. */
+  /** The listed queues and partitions that have failures, workers, an active limit or stalled parents. */
   readonly queues: readonly QueueActivity[];
   /** The failure rate of the whole group. */
   readonly failed: number;
@@ -225,6 +227,8 @@ export interface GroupActivity {
   readonly workers: number;
   /** All partitions that have workers, regardless of the filter. */
   readonly partitions: readonly PartitionedWorkers[];
+  /** The stalled parents of the whole group. Absent if there are none. */
+  readonly stalledParents?: number;
 }
 
 /** The failed deliveries of a queue or partition in the last 15 minutes, and all its deliveries in that time. */

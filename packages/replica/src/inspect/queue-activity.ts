@@ -1,4 +1,4 @@
-/** Reports the failures, the workers and the limits that accompany a page of queue statistics. */
+/** Reports the failures, the workers, the limits and the stalled parents that accompany a page of queue statistics. */
 import type { QueueId, QueueMachine } from "@kqueuey/queue";
 import type {
   ActiveLimit,
@@ -32,21 +32,30 @@ export function* groupActivity(
   const partitions: PartitionedWorkers[] = [];
   let totalWorkers = 0;
   let totalFailed = 0;
+  let totalStalled = 0;
   const visit = (queue: QueueCounters): void => {
     const { id, parent } = queue;
     const { recent: workers, watching: waiting } = sources.workersOf(id);
     if (parent === undefined) totalWorkers += workers;
     else if (workers > 0) partitions.push({ parent, workers, waiting });
+    const stalled = sources.machine.jobs.counts(id)?.stalledParents ?? 0;
+    totalStalled += stalled;
     if (!ids.has(id)) return;
     const failed = sources.rateOf("failures", [queue]);
     const limit = activeLimitOf(queue, sources);
-    if (failed + workers > 0 || limit !== undefined) queues.push({ id, failed, workers, limit });
+    if (failed + workers + stalled > 0 || limit !== undefined)
+      queues.push({ id, failed, workers, limit, ...stalledField(stalled) });
   };
   yield* forEachSlice(sources.all, (slice) => {
     for (const queue of slice) visit(queue);
     totalFailed += sources.rateOf("failures", slice);
   });
-  return { queues, failed: totalFailed, workers: totalWorkers, partitions };
+  const totals = { failed: totalFailed, workers: totalWorkers, ...stalledField(totalStalled) };
+  return { queues, partitions, ...totals };
+}
+
+function stalledField(stalledParents: number): Pick<QueueActivity, "stalledParents"> {
+  return stalledParents === 0 ? {} : { stalledParents };
 }
 
 /**

@@ -84,6 +84,7 @@ function sum(
 }
 
 function addJobCounts(one: JobCounts, other: JobCounts): JobCounts {
+  const stalledParents = (one.stalledParents ?? 0) + (other.stalledParents ?? 0);
   return {
     availableHigh: one.availableHigh + other.availableHigh,
     availableLow: one.availableLow + other.availableLow,
@@ -92,6 +93,7 @@ function addJobCounts(one: JobCounts, other: JobCounts): JobCounts {
     schedules: one.schedules + other.schedules,
     slots: one.slots + other.slots,
     results: one.results + other.results,
+    ...(stalledParents > 0 && { stalledParents }),
   };
 }
 

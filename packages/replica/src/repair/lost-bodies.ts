@@ -4,7 +4,8 @@
  * the message neither gains a receive count nor moves to a dead-letter queue.
  *
  * If the body is found again, the message is redelivered. If an operator discards the message, the leader uses the held
- * lease to delete it with an ordinary tombstone command, which every version supports.
+ * lease to delete it with an ordinary tombstone command, which every version supports. A tombstone would count a child
+ * as done, so a message that holds a place in a parent is cancelled instead.
  *
  * The copies of a published message share a body. Each has its own lease, and a discard applies to all of them.
  */
@@ -13,6 +14,7 @@ import { ByteWriter, logIndex, must } from "@kqueuey/base";
 import type { FencingToken, GrantedOutcome, QueueId, QueueMachine, Sequence } from "@kqueuey/queue";
 import {
   displayName,
+  encodeChangeMessage,
   encodeTombstone,
   encodeUndelivered,
   expandRecords,
@@ -63,8 +65,16 @@ interface LostPosition extends BodyRef {
   readonly sequence: Sequence;
 }
 
+/** The queue and the sequence number with which a message was sent. */
+interface MessageId {
+  readonly queue: number;
+  readonly sequence: number;
+}
+
 interface HeldLease extends LostPosition {
   readonly token: FencingToken;
+  /** The id of the message if it holds a place in a parent. */
+  readonly childId: MessageId | undefined;
   untilMs: number;
   /** True while the command that undoes the lease is in flight. */
   isReturning: boolean;
@@ -192,7 +202,7 @@ export class LostBodies {
     for (const [key, held] of leases ?? []) {
       if (!bodies.has(keyOf(held))) continue;
       leases?.delete(key);
-      this.#endLease(held, encodeTombstone);
+      this.#delete(held);
     }
     // Always record the discard, because the tombstone may be lost in a leader change.
     this.#deps.discarded.add(refs, done);
@@ -207,14 +217,32 @@ export class LostBodies {
       queueId: grant.queueId,
       sequence: sequence(must(grant.sequences[at], "a sequence")),
       token: fencingToken(must(grant.tokens[at], "a token")),
+      childId: grant.hasPlace?.[at] === 1 ? idOf(grant, at) : undefined,
       untilMs: this.#nowMs + grant.leaseMs * KEEP_FRACTION - passedMs,
       isReturning: false,
     };
-    if (this.#deps.discarded.has(ref)) this.#endLease(held, encodeTombstone);
+    if (this.#deps.discarded.has(ref)) this.#delete(held);
     // A replayed grant (one returned to a retry) may have reached the client earlier. If it did not, the lease is
     // already held or will expire.
     else if (!grant.replayed)
       this.#deps.heldLeases()?.set(positionKey(held.queueId, held.sequence), held);
+  }
+
+  /**
+   * Deletes a discarded message. A cancelled message ends with its lease. That lease is undone and not acknowledged,
+   * so that the place cannot become done if only the cancellation is lost.
+   */
+  #delete(held: HeldLease): void {
+    const { queueId, sequence: message, childId: origin } = held;
+    if (origin === undefined) {
+      this.#endLease(held, encodeTombstone);
+      return;
+    }
+    const writer = new ByteWriter();
+    const change = { action: "cancel", message, origin, includesRunning: true } as const;
+    encodeChangeMessage(writer, { requestId: NO_REQUEST_ID, queueId, ...change });
+    this.#deps.propose(writer.take(), 1, undefined);
+    this.#endLease(held, encodeUndelivered);
   }
 
   #endLease(held: HeldLease, encode: typeof encodeTombstone, pending?: PendingCommand): void {
@@ -236,6 +264,13 @@ function releaseToClient(leases: HeldLeases, grant: GrantedOutcome, at: number):
 
 function positionKey(queueId: QueueId, at: number): string {
   return `${queueId}/${at}`;
+}
+
+/** A cancellation has no fencing token, so it names this id in case a replacement has taken the message's position. */
+function idOf(grant: GrantedOutcome, at: number): MessageId {
+  const queue = grant.originQueues?.[at] ?? 0;
+  const sequences = queue === 0 ? grant.sequences : grant.originSequences;
+  return { queue: queue || grant.queueId, sequence: must(sequences?.[at], "a sequence") };
 }
 
 function refOf({ entries, offsets }: GrantedOutcome, at: number): BodyRef {
@@ -265,5 +300,7 @@ function without(grant: GrantedOutcome, isLost: (at: number) => boolean): Grante
     batchCaps: grant.batchCaps?.filter(stays),
     isLastAttempt: grant.isLastAttempt?.filter(stays),
     crashedTwice: grant.crashedTwice?.filter(stays),
+    hasPlace: grant.hasPlace?.filter(stays),
+    children: grant.children?.filter(stays),
   };
 }

@@ -4,19 +4,21 @@
  *     u48 queue · u8 flags (1 replayed, 2 origins, 4 failures, 8 limited, 16 prioritized, 32 results, 64 last attempts,
  *                 128 envelopes)
  *     u48 first token · u16 messages of the whole grant
- *     u16 count (+ 32,768 batch caps, + 16,384 requires claims, + 8,192 crashes)
+ *     u16 count (+ 32,768 batch caps, + 16,384 requires claims, + 8,192 crashes, + 4,096 parents, + 2,048 places)
  *     u32 lease ms · u48 now
  *     per message: u48 sequence · u48 token · u48 deadline · u32 receive count · u48 first received
  *                  [u48 origin queue · u48 origin sequence · u48 source queue] · [text: last error]
  *                  [u8 keeps its result] · [u8 has its last attempt] · [u16 batch cap] · [u8 has crashed twice]
  *                  [u48 subscription, or 0 without an envelope · u48 sequence of the publish]
+ *                  [u8 holds a place] · [u8 is a parent · its counts, if it is one]
  *     then the body records in order, each starting with its length; some may be batch records
  */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
-import { clusterTime, duration } from "@kqueuey/base";
-import type { EnvelopeOrigin, GrantedOutcome } from "@kqueuey/queue";
+import { clusterTime, duration, optional } from "@kqueuey/base";
+import type { ChildCounts, EnvelopeOrigin, GrantedOutcome } from "@kqueuey/queue";
 import { bodyRecordLength, messagesInRecord, queueId } from "@kqueuey/queue";
 import type { Granted } from "../api/engine-request.ts";
+import { CHILD_COUNTS } from "./jobs.ts";
 
 const REPLAYED = 1;
 const ORIGINS = 2;
@@ -32,11 +34,17 @@ const BATCH_CAPS = 0x8000;
 const REQUIRES_CLAIMS = 0x4000;
 /** This flag is also part of the count. Only a peer with the feature `crashed-twice` reads it. */
 const CRASHED_TWICE = 0x2000;
+/** These two flags are also part of the count, from feature level 10. */
+const PARENTS = 0x1000;
+const PLACES = 0x0800;
+const COUNT_FLAGS = BATCH_CAPS | REQUIRES_CLAIMS | CRASHED_TWICE | PARENTS | PLACES;
 const MESSAGES_MAX = 1_000;
+const OPTIONAL_COUNTS = optional(CHILD_COUNTS);
 
 /** Encodes a grant and its body records. */
 export function encodeGranted(writer: ByteWriter, { grant, records }: Granted): void {
   const { failures, keepsResult, isLastAttempt, batchCaps, crashedTwice, envelopes } = grant;
+  const { hasPlace, children } = grant;
   const origins = grant.originQueues !== undefined;
   writer.u48(grant.queueId);
   writer.u8(flagsOf(grant));
@@ -46,6 +54,8 @@ export function encodeGranted(writer: ByteWriter, { grant, records }: Granted): 
     grant.count |
       (batchCaps === undefined ? 0 : BATCH_CAPS) |
       (crashedTwice === undefined ? 0 : CRASHED_TWICE) |
+      (children === undefined ? 0 : PARENTS) |
+      (hasPlace === undefined ? 0 : PLACES) |
       (grant.requiresClaims ? REQUIRES_CLAIMS : 0),
   );
   writer.u32(grant.leaseMs);
@@ -67,6 +77,8 @@ export function encodeGranted(writer: ByteWriter, { grant, records }: Granted): 
     if (batchCaps !== undefined) writer.u16(batchCaps[i] ?? 0);
     if (crashedTwice !== undefined) writer.u8(crashedTwice[i] ?? 0);
     if (envelopes !== undefined) writeEnvelope(writer, envelopes[i]);
+    if (hasPlace !== undefined) writer.u8(hasPlace[i] ?? 0);
+    if (children !== undefined) OPTIONAL_COUNTS.write(writer, children[i]);
   }
   // Grow the buffer once, because the records may total several megabytes.
   writer.reserve(records.reduce((bytes, { length }) => bytes + length, 0));
@@ -102,11 +114,13 @@ export function decodeGranted(reader: ByteReader): Granted | undefined {
   const grantFirst = reader.u48();
   const grantCount = reader.u16();
   const countAndFlag = reader.u16();
-  const count = countAndFlag & ~(BATCH_CAPS | REQUIRES_CLAIMS | CRASHED_TWICE);
+  const count = countAndFlag & ~COUNT_FLAGS;
   const leaseMs = reader.u32();
   const nowMs = reader.u48();
   if (!reader.ok || id === 0 || count > MESSAGES_MAX) return undefined;
   const origins = (flags & ORIGINS) !== 0;
+  const children: (ChildCounts | undefined)[] | undefined =
+    (countAndFlag & PARENTS) === 0 ? undefined : [];
   const column = (): Float64Array => new Float64Array(count);
   const grant: GrantedOutcome = {
     kind: "granted",
@@ -135,6 +149,8 @@ export function decodeGranted(reader: ByteReader): Granted | undefined {
     ...((flags & LAST_ATTEMPTS) !== 0 && { isLastAttempt: new Uint8Array(count) }),
     ...((countAndFlag & BATCH_CAPS) !== 0 && { batchCaps: new Uint16Array(count) }),
     ...((countAndFlag & CRASHED_TWICE) !== 0 && { crashedTwice: new Uint8Array(count) }),
+    ...((countAndFlag & PLACES) !== 0 && { hasPlace: new Uint8Array(count) }),
+    ...(children !== undefined && { children }),
   };
   const failures: string[] | undefined = (flags & FAILURES) === 0 ? undefined : [];
   for (let i = 0; i < count; i++) {
@@ -145,6 +161,8 @@ export function decodeGranted(reader: ByteReader): Granted | undefined {
     if (grant.batchCaps !== undefined) grant.batchCaps[i] = reader.u16();
     if (grant.crashedTwice !== undefined) grant.crashedTwice[i] = reader.u8();
     grant.envelopes?.push(readEnvelope(reader, at(grant.originQueues, i)));
+    if (grant.hasPlace !== undefined) grant.hasPlace[i] = reader.u8();
+    children?.push(OPTIONAL_COUNTS.read(reader));
   }
   const records = readRecords(reader, count);
   if (records === undefined) return undefined;

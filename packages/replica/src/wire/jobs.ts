@@ -4,17 +4,22 @@ import {
   blob,
   bool,
   copied,
+  groupId,
   list,
   MALFORMED,
   mapped,
+  nonZero,
   oneOf,
+  optional,
   struct,
   text,
   u8,
+  u16,
   u32,
   u48,
 } from "@kqueuey/base";
 import {
+  type ChildCounts,
   decodeScheduleDefinition,
   type JobCounts,
   type JobView,
@@ -24,6 +29,7 @@ import {
   type Restriction,
   type ResultView,
   type ScheduleView,
+  sequence,
 } from "@kqueuey/queue";
 import { optionalTime, QUEUE_ID } from "./field-codecs.ts";
 import { frozenStruct } from "./frozen-codecs.ts";
@@ -48,8 +54,18 @@ export const SCHEDULE: Codec<ScheduleView> = mapped(
   (schedule: ScheduleView) => schedule,
 );
 
+/** The counts of a parent. Parents need feature level 10, so they never reach a peer that cannot read them. */
+export const CHILD_COUNTS: Codec<ChildCounts> = struct<ChildCounts>({
+  total: u32,
+  done: u32,
+  failed: u32,
+  failedIndexes: list(u8, u32),
+});
+
 /** Added to the index of a result's status if its owner follows. */
 const HAS_OWNER = 128;
+/** Added as well if the counts of a parent and its optional address follow the other fields. */
+const HAS_CHILDREN = 64;
 const RESULT_FIELDS = struct<Omit<ResultView, "status" | "owner" | "children" | "waitingAt">>({
   sequence: u48,
   keepsResult: bool,
@@ -57,27 +73,46 @@ const RESULT_FIELDS = struct<Omit<ResultView, "status" | "owner" | "children" | 
   progress: text,
   failure: text,
 });
+const PARENT_ADDRESS = optional(
+  struct<NonNullable<ResultView["waitingAt"]>>({
+    group: mapped(u16, groupId, Number),
+    queueId: QUEUE_ID,
+    sequence: nonZero(u48, sequence),
+  }),
+);
 
 /** The status or the result of a message. */
 export const JOB_RESULT: Codec<ResultView> = {
   write: (writer, result) => {
-    const { status, owner } = result;
-    writer.u8(RESULT_STATUSES.indexOf(status) + (owner === undefined ? 0 : HAS_OWNER));
+    const { status, owner, children } = result;
+    writer.u8(
+      RESULT_STATUSES.indexOf(status) +
+        (owner === undefined ? 0 : HAS_OWNER) +
+        (children === undefined ? 0 : HAS_CHILDREN),
+    );
     if (owner !== undefined) writer.text(owner);
     RESULT_FIELDS.write(writer, result);
+    if (children === undefined) return;
+    CHILD_COUNTS.write(writer, children);
+    PARENT_ADDRESS.write(writer, result.waitingAt);
   },
   read: (reader) => {
     const first = reader.u8();
-    const status = RESULT_STATUSES[first % HAS_OWNER];
+    const status = RESULT_STATUSES[first % HAS_CHILDREN];
     if (status === undefined) reader.fail();
     const owner = first < HAS_OWNER ? {} : { owner: reader.text() };
     const fields = RESULT_FIELDS.read(reader);
-    return status && fields && { status, ...fields, ...owner };
+    const result = status && fields && { status, ...fields, ...owner };
+    if (result === undefined || (first & HAS_CHILDREN) === 0) return result;
+    const children = CHILD_COUNTS.read(reader);
+    const waitingAt = PARENT_ADDRESS.read(reader);
+    return { children, ...(waitingAt && { waitingAt }), ...result };
   },
 };
 
-/** The job counts of a queue. */
-export const JOB_COUNTS: Codec<JobCounts> = struct<Omit<JobCounts, "stalledParents">>({
+/** The first byte of a queue's job counts. Only feature level 10 has stalled parents, whose count comes last. */
+const COUNTS = { absent: 0, present: 1, withStalledParents: 2 } as const;
+const COUNT_FIELDS = struct<Omit<JobCounts, "stalledParents">>({
   availableHigh: u48,
   availableLow: u48,
   limitedGroups: u48,
@@ -86,6 +121,26 @@ export const JOB_COUNTS: Codec<JobCounts> = struct<Omit<JobCounts, "stalledParen
   slots: u48,
   results: u48,
 });
+
+/** The job counts of a queue, if it has any. */
+export const JOB_COUNTS: Codec<JobCounts | undefined> = {
+  write: (writer, counts) => {
+    if (counts === undefined) {
+      writer.u8(COUNTS.absent);
+      return;
+    }
+    const { stalledParents = 0 } = counts;
+    writer.u8(stalledParents === 0 ? COUNTS.present : COUNTS.withStalledParents);
+    COUNT_FIELDS.write(writer, counts);
+    if (stalledParents > 0) writer.u48(stalledParents);
+  },
+  read: (reader) => {
+    const first = reader.u8();
+    const counts = first === COUNTS.absent ? undefined : COUNT_FIELDS.read(reader);
+    if (counts === undefined || first !== COUNTS.withStalledParents) return counts;
+    return { stalledParents: reader.u48(), ...counts };
+  },
+};
 
 /** The job record of an inspected message. */
 export const JOB_VIEW: Codec<JobView> = frozenStruct<

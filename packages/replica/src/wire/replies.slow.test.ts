@@ -2,7 +2,7 @@
  * Pins the wire format of the leader's replies, which nodes of different versions exchange. Each reply must keep its
  * recorded bytes, must survive a round trip, and must not be decoded from truncated or extended bytes.
  */
-import { ByteReader, clusterTime, duration, groupId, nodeId } from "@kqueuey/base";
+import { ByteReader, clusterTime, groupId, nodeId } from "@kqueuey/base";
 import {
   DEFAULT_ATTRIBUTES,
   type GrantedOutcome,
@@ -15,6 +15,7 @@ import {
 import { expect, test } from "vitest";
 import { putScheduleOf } from "../../test/job-commands.ts";
 import { type Codec, expectRejected, type Pinned, pin } from "../../test/pinned-encodings.ts";
+import { grantOf } from "../../test/sample-grants.ts";
 import type { EngineReply } from "../api/engine-request.ts";
 import type { InspectedMessage, InspectResult } from "../api/inspect-query.ts";
 import { ManualLog } from "../testing/manual-log.ts";
@@ -275,41 +276,6 @@ const INSPECT_RESULTS: Pinned<InspectResult> = [
   ],
 ];
 
-/** A body record with a valid length. These tests do not verify its checksum. */
-const RECORD = Uint8Array.of(2, 0, 0, 0, 0, 0, 0, 0, 5, 6);
-
-function grantOf(count: number, more: Partial<GrantedOutcome>): EngineReply {
-  const column = (from: number): Float64Array =>
-    Float64Array.from({ length: count }, (_, i) => from + i);
-  const grant: GrantedOutcome = {
-    kind: "granted",
-    queueId: queueId(1),
-    replayed: false,
-    grantFirst: 10,
-    grantCount: count + 1,
-    count,
-    leaseMs: duration(30_000),
-    nowMs: clusterTime(1_234),
-    sequences: column(100),
-    entries: new Float64Array(0),
-    offsets: new Uint32Array(0),
-    tokens: column(10),
-    deadlines: column(31_234),
-    receiveCounts: Uint32Array.from(column(2)),
-    firstReceived: column(1_700_000_000_000),
-    originQueues: undefined,
-    originSequences: undefined,
-    sourceQueues: undefined,
-    ...more,
-  };
-  return {
-    kind: "granted",
-    grant,
-    records: Array.from({ length: count }, () => RECORD),
-    checked: false,
-  };
-}
-
 const ORIGINS = {
   originQueues: Float64Array.of(3, 0),
   originSequences: Float64Array.of(4, 0),
@@ -494,6 +460,39 @@ pin("a reply of job control", REPLY, [
   ["16 00", { kind: "result", result: undefined }],
   ["18 01 05 00", { kind: "results", found: [{ index: 5, result: undefined }] }],
   ["16 01 03 020000000000 01 020506 0170 0166", { kind: "result", result: RESULT }],
+]);
+
+const CHILDREN = { total: 70_000, done: 2, failed: 2, failedIndexes: [4, 69_999] };
+const WAITING_AT = { group: groupId(0), queueId: queueId(8), sequence: sequence(9) };
+
+pin("a reply of feature level 10", REPLY, [
+  ["02010000000000000a000000000003000208", grantOf(2, { hasPlace: Uint8Array.of(0, 1) })],
+  ["02010000000000000a000000000003000210", grantOf(2, { children: [undefined, CHILDREN] })],
+  [
+    "02010000000000040a000000000003000238",
+    grantOf(2, {
+      failures: ["", "a"],
+      crashedTwice: Uint8Array.of(0, 1),
+      hasPlace: Uint8Array.of(1, 1),
+      children: [CHILDREN, { total: 0, done: 0, failed: 0, failedIndexes: [] }],
+    }),
+  ],
+  [
+    `16 01 43 020000000000 01 020506 0170 0166 70110100 02000000 02000000 02 04000000 6f110100 00`,
+    { kind: "result", result: { children: CHILDREN, ...RESULT } },
+  ],
+  [
+    `16 01 c3 016b 020000000000 01 020506 0170 0166 70110100 02000000 02000000 02 04000000 6f110100
+     01 0000 080000000000 090000000000`,
+    {
+      kind: "result",
+      result: { owner: "k", children: CHILDREN, waitingAt: WAITING_AT, ...RESULT },
+    },
+  ],
+  [
+    "170002",
+    { kind: "described", view: undefined, jobCounts: { stalledParents: 3, ...JOB_COUNTS } },
+  ],
 ]);
 
 pin("an inspection result of feature level 7", REPLY, [

@@ -84,7 +84,7 @@ const REGULAR_REPLY = union<RegularReply>({
     23,
     {
       view: optional(QUEUE_VIEW),
-      jobCounts: optional(JOB_COUNTS),
+      jobCounts: JOB_COUNTS,
       inTransit: optional(IN_TRANSIT),
     },
   ],
