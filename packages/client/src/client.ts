@@ -70,6 +70,7 @@ import { processIdentityOf } from "./connections/process-identity.ts";
 import { simulatedProcessOf } from "./connections/simulated-process.ts";
 import { countsInterruptions } from "./connections/supported-nodes.ts";
 import { transportTrusting, webSocketTransport } from "./connections/websocket-transport.ts";
+import { FanOuts } from "./handles/fan-outs.ts";
 import { HandleCache } from "./handles/handle-cache.ts";
 import { RenewalThread } from "./leases/renewal-thread.ts";
 import { threadHostOf } from "./leases/thread-host.ts";
@@ -184,6 +185,7 @@ class PooledClient implements ClusterClient {
   readonly #queues = new HandleCache(
     (name) => new ClientQueue(checkQueueName(name), this.#rpc, this.#ids, this.#queueDeps),
   );
+  readonly #fanOuts: FanOuts;
   readonly #topicAdmin: TopicAdmin;
   readonly #publishers = new HandleCache((name) => this.#createPublisher(name));
   #closing: Promise<void> | undefined;
@@ -240,6 +242,8 @@ class PooledClient implements ClusterClient {
     this.#ids = new RequestIds(transport);
     this.#admin = new Admin(this.#rpc, this.#ids);
     this.#inspector = new Inspector(this.#admin);
+    const queue = (name: string): ClientQueue => this.#queues.get(name);
+    this.#fanOuts = new FanOuts({ admin: this.#admin, timers: transport.timers, queue });
     this.#topicAdmin = new TopicAdmin(this.#admin, this.#ids);
     this.#queueDeps = {
       batch: senderConfig(options.batch ?? {}),
@@ -269,6 +273,10 @@ class PooledClient implements ClusterClient {
     const queue = this.#queues.get(name);
     if (options.schema === undefined) return queue;
     return new TypedQueue(queue, new DataSchema(name, options.schema));
+  }
+
+  fanOut(fanOut: unknown, options: CallOptions = {}): Promise<{ readonly messageId: string }> {
+    return this.#fanOuts.run(fanOut, options);
   }
 
   async createQueue(

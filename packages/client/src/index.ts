@@ -54,6 +54,7 @@ export type {
   ImportResult,
   SendOrder,
 } from "./api/export-types.ts";
+export type { FanOut, FanOutMessage, FanOutTarget } from "./api/fan-out-types.ts";
 export type { Filter, FilterCondition } from "./api/filter-types.ts";
 export type { FindOptions, FoundMessage, FoundPage, SearchGap } from "./api/find-types.ts";
 export type {
@@ -79,10 +80,13 @@ export type {
 export type {
   AttributeValue,
   BodyMessage,
+  ChildCounts,
   DataMessage,
+  FanInOptions,
   JobOptions,
   MessageOptions,
   NewMessage,
+  ParentRef,
   Priority,
   RawMessage,
 } from "./api/new-message.ts";
@@ -99,6 +103,7 @@ export type {
   MessageTarget,
   QueueHandle,
   RedriveOutcome,
+  RescheduleOptions,
   RescheduleOutcome,
   ResultOptions,
   UnchangedReason,

@@ -32,7 +32,7 @@ import {
   type RulesOf,
 } from "../validation/arguments.ts";
 import type { Admin } from "./admin.ts";
-import { jobDetailsOf } from "./job-details.ts";
+import { childCountsOf, jobDetailsOf } from "./job-details.ts";
 import { jobHolderOf, listedWorkerOf, queueWorkOf } from "./worker-lists.ts";
 
 /** The native API's names for the states that it names differently. */
@@ -164,6 +164,7 @@ export class Inspector {
       deadLetterQueue: response.deadLetterQueue,
       ...(postponements !== undefined && { postponements }),
       ...(response.job === undefined ? {} : { job: jobDetailsOf(response.job) }),
+      ...(response.job?.children && { children: childCountsOf(response.job.children) }),
       ...(response.heldBy && { heldBy: jobHolderOf(response.heldBy) }),
       ...(response.record && { record: peekedOf(response.record) }),
       ...coverageOf(response.history),
@@ -264,6 +265,7 @@ function statsOf(stats: StatsMessage | undefined): QueueStats {
       : { lastExpiredAgoMs: Number(stats.lastExpiredAgoMs) }),
     ...(stats?.maxMessages ? { maxMessages: stats.maxMessages } : {}),
     ...(stats?.isAuditQueue ? { isAuditQueue: true } : {}),
+    ...(stats?.stalledParents ? { stalledParents: stats.stalledParents } : {}),
     ...(deadLetters === 0 ? {} : { deadLetters }),
     ...(workers === 0 ? {} : { workers }),
     ...(limitedBy === "" ? {} : { limitedBy }),

@@ -1,7 +1,11 @@
 /** Converts the job control state in descriptions and inspections to the public types. */
-import type { JobCounts as CountsMessage, JobDetails as DetailsMessage } from "@kqueuey/contract";
+import type {
+  ChildCounts as ChildCountsMessage,
+  JobCounts as CountsMessage,
+  JobDetails as DetailsMessage,
+} from "@kqueuey/contract";
 import type { JobDetails } from "../api/inspect-types.ts";
-import type { Priority } from "../api/new-message.ts";
+import type { ChildCounts, Priority } from "../api/new-message.ts";
 import type { JobCounts } from "../api/queue-types.ts";
 
 /** Converts the job counts of a queue. */
@@ -11,7 +15,7 @@ export function jobCountsOf({ $typeName, $unknown, ...counts }: CountsMessage): 
 
 /** Converts the job details of a message. */
 export function jobDetailsOf(message: DetailsMessage): JobDetails {
-  const { slot, expiresInMs, progress, keepsResult } = message;
+  const { slot, expiresInMs, progress, keepsResult, children, childrenUnchangedMs } = message;
   return {
     priority: priorityOf(message.priority),
     slot,
@@ -28,7 +32,15 @@ export function jobDetailsOf(message: DetailsMessage): JobDetails {
     ),
     progress,
     keepsResult,
+    ...(children && { children: childCountsOf(children) }),
+    ...(childrenUnchangedMs !== undefined && { childrenUnchangedMs: Number(childrenUnchangedMs) }),
+    ...(message.hasParent && { hasParent: true }),
   };
+}
+
+/** Converts the progress of a parent. */
+export function childCountsOf({ $typeName, $unknown, ...counts }: ChildCountsMessage): ChildCounts {
+  return counts;
 }
 
 /** Converts the name of a priority. The protocol's default, an empty string, is `normal`. */

@@ -1,5 +1,5 @@
 /** Public types of the read-only inspection calls, which never lease a message or count a receive. */
-import type { Priority } from "./new-message.ts";
+import type { ChildCounts, Priority } from "./new-message.ts";
 import type { CallOptions } from "./types.ts";
 import type { JobHolder } from "./worker-list-types.ts";
 
@@ -136,7 +136,7 @@ export interface Explanation {
   /**
    * A machine-readable reason: `ready`, `behind` (other messages come first), `delayed`, `in_flight`, `blocked` (by
    * another message of its group), `paused`, `full`, `limited` (by a limit or a group hold), `slot` (its slot has a
-   * message in flight), `moving`, `dead_letter` or `gone`.
+   * message in flight), `children` (it is a parent that waits), `moving`, `dead_letter` or `gone`.
    */
   readonly reason: string;
   readonly sequence: number | undefined;
@@ -155,6 +155,8 @@ export interface Explanation {
   /** How far back the history reaches. It is present if the message has left a queue that keeps history. */
   readonly history?: PeekedPage["history"];
   readonly deadLetterQueue: string | undefined;
+  /** For a parent, the progress of its children, as in `job`. */
+  readonly children?: ChildCounts;
   /** The job control state. It is absent if the message has no job options and no recorded attempts. */
   readonly job?: JobDetails;
 }
@@ -219,6 +221,8 @@ export interface QueueStats {
   readonly maxMessages?: number;
   /** Present if the responding node sends its audit records to this queue. */
   readonly isAuditQueue?: boolean;
+  /** The waiting parents whose counts of children have not changed for a day. Absent if it is 0. */
+  readonly stalledParents?: number;
   /** Deliveries per second that failed or whose lease expired, averaged like the other rates. Absent if it is 0. */
   readonly failedPerSecond?: number;
   /** The failed deliveries in the last 15 minutes. Absent if it is 0. */
@@ -290,6 +294,12 @@ export interface JobDetails {
   readonly progress: string | undefined;
   /** Whether the message was sent with `keepResultMs`. */
   readonly keepsResult: boolean;
+  /** For a parent, the progress of its children. */
+  readonly children?: ChildCounts;
+  /** While a parent waits, the milliseconds since it was sent or its counts last changed. */
+  readonly childrenUnchangedMs?: number;
+  /** Present if a parent waits for this message. */
+  readonly hasParent?: true;
 }
 
 /** One failed attempt to process a message. */

@@ -7,7 +7,7 @@ export type AttributeValue =
   | { readonly type: string; readonly value: string | Uint8Array };
 
 /** The properties of a new message other than its body. */
-export interface MessageOptions extends JobOptions {
+export interface MessageOptions extends JobOptions, FanInOptions {
   /**
    * How long the message waits before it can be received. The delay may be up to 366 days, and the queue's retention
    * period starts when it ends. Default: the queue's `delayMs`.
@@ -37,12 +37,17 @@ export interface MessageOptions extends JobOptions {
 }
 
 /** A message whose body is a string or bytes. */
-export interface BodyMessage<Data = unknown> extends MessageOptions {
+export interface BodyMessage<Data = unknown> extends Omit<MessageOptions, "children"> {
   /** The body, which must not be empty. */
   readonly body: string | Uint8Array;
   /** Only a received message that is sent on as it is may have `data` besides its body. */
   readonly data?: Data | undefined;
+  /** See {@link FanInOptions.children}. Only a received message has counts here, and they are not sent on. */
+  readonly children?: number | ChildCounts | undefined;
 }
+
+/** The options of any message that a program passes, before they have been validated. */
+export type GivenOptions = Omit<BodyMessage, "body" | "data">;
 
 /** A message whose body is a value serialised as JSON. */
 export interface DataMessage<Data> extends MessageOptions {
@@ -89,4 +94,51 @@ export interface JobOptions {
   readonly maxDelayMs?: number | undefined;
   /** Keeps the result of the message for this long after the message has ended, from 1 to 86,400,000 ms. */
   readonly keepResultMs?: number | undefined;
+}
+
+/** The options that make a message a parent or a child. {@link ClusterClient.fanOut} sets `children` and `parent`. */
+export interface FanInOptions {
+  /**
+   * Makes the message a parent, which is not delivered until this many children are done, from 0 to 100,000. A parent
+   * cannot have a slot or a delay, be a follow-up message, or be in a FIFO queue.
+   */
+  readonly children?: number | undefined;
+  /**
+   * With `children`: the parent is delivered as soon as no child is pending, even if some have failed. By default it
+   * waits until the failed children have been redriven and are done.
+   */
+  readonly allowFailures?: boolean | undefined;
+  /**
+   * Makes the message a child. It is deduplicated by its parent and its index, so it may have a `key` only if it is
+   * itself a parent. The send fails with `PARENT_NOT_WAITING` if the parent has been released or has ended.
+   */
+  readonly parent?: ParentRef | undefined;
+  /**
+   * For one follow-up message of a child: the parent waits for this message in place of the child. It has no effect if
+   * the acknowledged message has no parent. The message cannot have a `key` or `replace: false`.
+   */
+  readonly inheritsParent?: boolean | undefined;
+}
+
+/** The place of a child in its parent. */
+export interface ParentRef {
+  /** The name of the parent's queue. */
+  readonly queue: string;
+  /** The parent's message id. */
+  readonly id: string;
+  /** The number of the child, from 0 to the parent's `children` minus 1. */
+  readonly index: number;
+}
+
+/** The progress of a parent's children. `done`, `failed` and `pending` add up to `total`. */
+export interface ChildCounts {
+  readonly total: number;
+  /** The children that have been acknowledged. */
+  readonly done: number;
+  /** The children that have ended in any other way. A dead letter can still become done after a redrive. */
+  readonly failed: number;
+  /** The children that have not ended, including those that have not been sent yet. */
+  readonly pending: number;
+  /** The indexes of at most 100 failed children. */
+  readonly failedIndexes: readonly number[];
 }

@@ -1,7 +1,7 @@
 /** Public types for queue handles and handlers. */
 
 import type { CallOptions } from "./call-options.ts";
-import type { NewMessage, RawMessage } from "./new-message.ts";
+import type { ChildCounts, NewMessage, RawMessage } from "./new-message.ts";
 import type {
   ListSchedulesOptions,
   PutScheduleOptions,
@@ -81,7 +81,7 @@ export interface QueueHandle<
   reschedule(
     target: MessageTarget | KeyTarget,
     to: DueTime,
-    options?: CallOptions,
+    options?: RescheduleOptions,
   ): Promise<RescheduleOutcome>;
   /**
    * Returns one dead letter to the queue that it came from, with its attempts reset. Call it on that queue or on
@@ -202,6 +202,8 @@ export interface JobResult<Result = unknown> {
   readonly progress: string | undefined;
   /** Why the last attempt failed or, if the job is done, why its result could not be stored. */
   readonly lastError: string | undefined;
+  /** For a parent that is `waiting` or `running`, the progress of its children. It needs no `keepResultMs`. */
+  readonly children?: ChildCounts | undefined;
 }
 
 /** What {@link QueueHandle.complete} does together with the acknowledgement. */
@@ -270,6 +272,15 @@ export type HandlerResult<Result> = IfDeclared<Result, Result | Promise<Result>,
 
 /** Any value. Unlike `unknown`, this type lets TypeScript infer `Promise<void>` for a returned `new Promise(…)`. */
 type AnyResult = ReturnType<() => Promise<void> | void> | NonNullable<unknown> | null | undefined;
+
+/** Options of {@link QueueHandle.reschedule}. */
+export interface RescheduleOptions extends CallOptions {
+  /**
+   * Releases a parent although its children are not all done, so that its handler runs on incomplete work. Without this
+   * option, rescheduling a waiting parent fails with `UNSAFE`. Default: `false`.
+   */
+  readonly acceptIncomplete?: boolean | undefined;
+}
 
 /** Options of {@link QueueHandle.cancel}. */
 export interface CancelOptions extends CallOptions {

@@ -1,14 +1,14 @@
 /** Public types for topics and their subscriptions. */
 import type { CallOptions } from "./call-options.ts";
 import type { Filter } from "./filter-types.ts";
-import type { NewMessage, RawMessage } from "./new-message.ts";
+import type { FanInOptions, NewMessage, RawMessage } from "./new-message.ts";
 import type { SendBatchOptions, SendBatchResult, Sent } from "./types.ts";
 import type { Uninferred } from "./uninferred.ts";
 
 /** A message without the options that have a meaning only in a single queue. */
 export type Publishable<Message> = Message extends string | Uint8Array
   ? Message
-  : Omit<Message, "slot" | "maxDelayMs" | "keepResultMs">;
+  : Omit<Message, "slot" | "maxDelayMs" | "keepResultMs" | keyof FanInOptions>;
 
 /**
  * A handle for one topic. A topic stores one copy of each published message in every subscribed queue whose filter

@@ -6,6 +6,7 @@
 import type { KQueueyError } from "@kqueuey/contract";
 import type { RetryPolicy } from "./attribute-types.ts";
 import type { CallOptions } from "./call-options.ts";
+import type { ChildCounts } from "./new-message.ts";
 
 export type { CallOptions };
 
@@ -150,6 +151,10 @@ export interface Message<Data = unknown> {
   readonly sequenceNumber: string | undefined;
   /** FIFO queues only: the deduplication id, either given by the sender or derived from the body. */
   readonly deduplicationId: string | undefined;
+  /** For a parent, the counts of its children when it was released. */
+  readonly children?: ChildCounts | undefined;
+  /** Whether the message is a child, for which a parent waits. */
+  readonly hasParent?: boolean | undefined;
   /** Identifies this delivery of the message when it is acknowledged, extended or released. */
   readonly receiptHandle: string;
   /** Returns the milliseconds until the lease expires, as far as this process knows, or 0 if it has expired. */

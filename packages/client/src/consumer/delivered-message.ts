@@ -2,6 +2,7 @@
 
 import { inspect } from "node:util";
 import { type HotAttribute, type HotReceivedMessage, KQueueyError } from "@kqueuey/contract";
+import type { ChildCounts } from "../api/new-message.ts";
 import type { Timers } from "../api/transport.ts";
 import type {
   CallOptions,
@@ -326,6 +327,14 @@ export class DeliveredMessage implements Message, Leased {
 
   get deduplicationId(): string | undefined {
     return this.#hot.deduplicationId;
+  }
+
+  get children(): ChildCounts | undefined {
+    return this.#hot.children;
+  }
+
+  get hasParent(): boolean {
+    return this.#hot.hasParent === true;
   }
 
   /** Whether the message is unique, or was sent with `keepResultMs`. */

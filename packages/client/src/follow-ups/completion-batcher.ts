@@ -27,17 +27,19 @@ import { Batcher, type BatcherConfig } from "../async/batcher.ts";
 import { PendingCalls } from "../async/pending-calls.ts";
 import { Semaphore } from "../async/semaphore.ts";
 import type { Turn } from "../async/turns.ts";
+import { FAN_IN_FEATURE } from "../producer/fan-in-options.ts";
 import { type Call, hasActiveHolder } from "../rpc/call.ts";
 import { knownOutcome } from "../rpc/known-outcome.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
 import { isRefusal, RETRYABLE_CODES } from "../rpc/running-call.ts";
 import { timeLeft, timeoutError, withDeadline } from "../rpc/with-deadline.ts";
-import type {
-  CompletionOutcome,
-  CompletionRequest,
-  FollowUps,
-  ResultFields,
+import {
+  type CompletionOutcome,
+  type CompletionRequest,
+  type FollowUps,
+  needsCurrentNode,
+  type ResultFields,
 } from "./completion.ts";
 import { HeldCompletions } from "./held-completions.ts";
 
@@ -195,6 +197,7 @@ export class CompletionBatcher {
       partitionKey: entries[0]?.group ?? 0,
       mutates: true,
       isLongPoll: false,
+      newFeature: entries.some(needsCurrentNode) ? FAN_IN_FEATURE : undefined,
       write: (writer) => encodeCompleteBatchRequest(writer, this.#queue, entries),
       read: decodeCompleteBatchResponse,
       persists: () => entries.some(hasActiveHolder),
@@ -281,6 +284,7 @@ export class CompletionBatcher {
       partitionKey: entry.group,
       mutates: true,
       isLongPoll: false,
+      newFeature: needsCurrentNode(entry) ? FAN_IN_FEATURE : undefined,
       write: (writer) => encodeCompleteRequest(writer, this.#queue, entry),
       read: decodeCompleteResponse,
       persists: () => hasActiveHolder(entry),

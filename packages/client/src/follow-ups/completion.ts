@@ -15,6 +15,7 @@ import { isBytes } from "../async/is-bytes.ts";
 import { noop } from "../async/noop.ts";
 import type { Turn } from "../async/turns.ts";
 import { storedReason } from "../failures/failure-text.ts";
+import { needsFanIn } from "../producer/fan-in-options.ts";
 import { type OutgoingMessage, toOutgoingMessage } from "../producer/outgoing-message.ts";
 import type { LeaseHolder } from "../rpc/call.ts";
 import { checkQueueName, checkTopicName } from "../validation/arguments.ts";
@@ -58,6 +59,7 @@ export class FollowUps {
   readonly #all: (FollowUp | Promise<FollowUp>)[] = [];
   readonly #timers: Timers;
   #bytes = 0;
+  #hasHeir = false;
 
   /** The list starts with the messages of `earlier`, which is not changed. */
   constructor(timers: Timers, earlier?: FollowUps) {
@@ -66,6 +68,7 @@ export class FollowUps {
     this.orderKeys.push(...earlier.orderKeys);
     this.#all.push(...earlier.#all);
     this.#bytes = earlier.#bytes;
+    this.#hasHeir = earlier.#hasHeir;
   }
 
   get size(): number {
@@ -117,7 +120,14 @@ export class FollowUps {
 
   #convert(kind: FollowUp["kind"], name: string, input: NewMessage): FollowUp {
     const isFifo = isFifoQueueName(name);
-    const message = toOutgoingMessage(input, { name, kind, isFifo, timers: this.#timers });
+    const traits = { name, kind, isFifo, isFollowUp: true, timers: this.#timers };
+    const message = toOutgoingMessage(input, traits);
+    const isHeir = message.job?.inheritsParent === true;
+    if (isHeir && this.#hasHeir) {
+      const text =
+        "only one follow-up message can have inheritsParent, because a child holds one place in its parent";
+      throw new KQueueyError("INVALID_ARGUMENT", text);
+    }
     const bytes = this.#bytes + message.bytes;
     const { max } = RELAXED_LIMITS.batchBytes;
     if (bytes > max) {
@@ -125,6 +135,7 @@ export class FollowUps {
       throw new KQueueyError("MESSAGE_TOO_LARGE", text);
     }
     this.#bytes = bytes;
+    this.#hasHeir ||= isHeir;
     // The caller may reuse its buffers before the call is sent.
     const body = typeof message.body === "string" ? message.body : new Uint8Array(message.body);
     const attributes = message.attributes?.map(copyAttribute);
@@ -140,6 +151,15 @@ function copyAttribute({ name, type, value }: HotAttributeInput): HotAttributeIn
   if (typeof value === "string") return { name, type, value };
   const copy = Buffer.from(value);
   return { name, type, value: isBinaryType(type) ? copy : copy.toString() };
+}
+
+/** Whether a completion has a follow-up message with an option that a node of the previous release would ignore. */
+export function needsCurrentNode({ followUps }: Pick<CompletionRequest, "followUps">): boolean {
+  return followUps.some(followUpNeedsFanIn);
+}
+
+function followUpNeedsFanIn({ message }: FollowUp): boolean {
+  return needsFanIn(message);
 }
 
 /** Serialises or copies a result, because the next handler may change it. Throws if it cannot be stored. */

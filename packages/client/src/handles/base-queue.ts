@@ -11,6 +11,7 @@ import type {
   KeyTarget,
   MessageTarget,
   RedriveOutcome,
+  RescheduleOptions,
   RescheduleOutcome,
   ResultOptions,
 } from "../api/queue-handle-types.ts";
@@ -94,7 +95,7 @@ export abstract class BaseQueue {
   reschedule(
     target: MessageTarget | KeyTarget,
     to: DueTime,
-    options: CallOptions = {},
+    options: RescheduleOptions = {},
   ): Promise<RescheduleOutcome> {
     return rescheduleMessage(this.#deps.calls, target, to, options);
   }

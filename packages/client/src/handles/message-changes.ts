@@ -9,6 +9,7 @@ import type {
   KeyTarget,
   MessageTarget,
   RedriveOutcome,
+  RescheduleOptions,
   RescheduleOutcome,
 } from "../api/queue-handle-types.ts";
 import type { CallOptions } from "../api/types.ts";
@@ -27,6 +28,10 @@ import {
 import { rejectUnknownOptions } from "../validation/unknown-options.ts";
 
 const CANCEL_RULES: RulesOf<CancelOptions> = { ...CALL_RULES, running: oneOf(true, false) };
+const RESCHEDULE_RULES: RulesOf<RescheduleOptions> = {
+  ...CALL_RULES,
+  acceptIncomplete: oneOf(true, false),
+};
 const UNCHANGED = ["in_flight", "moving", "gone"] as const;
 
 /** Implements `QueueHandle.cancel`. */
@@ -46,10 +51,15 @@ export async function rescheduleMessage(
   calls: QueueCalls,
   target: MessageTarget | KeyTarget,
   to: DueTime,
-  given: CallOptions,
+  given: RescheduleOptions,
 ): Promise<RescheduleOutcome> {
-  const options = checkOptions("reschedule", given, CALL_RULES);
+  const { acceptIncomplete = false, ...options } = checkOptions(
+    "reschedule",
+    given,
+    RESCHEDULE_RULES,
+  );
   const request = {
+    acceptIncomplete,
     target: targetOf(target),
     ...toDelayFields(delayUntil(to, calls)),
     ...calls.head(),

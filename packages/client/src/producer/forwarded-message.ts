@@ -20,6 +20,7 @@ export function isReceived(message: unknown): message is ReceivedMessage {
 export function forwardedMessage(message: ReceivedMessage): BodyMessage {
   const { body, traceHeader, groupId, key, deduplicationId, delayMs, at } = message;
   const { priority, ttlMs, slot, replace, maxDelayMs, keepResultMs } = message;
+  const { parent, inheritsParent } = message;
   return {
     body,
     attributes: attributesWithTypes(message),
@@ -34,6 +35,8 @@ export function forwardedMessage(message: ReceivedMessage): BodyMessage {
     replace,
     maxDelayMs,
     keepResultMs,
+    parent,
+    inheritsParent,
   };
 }
 

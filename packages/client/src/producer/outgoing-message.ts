@@ -13,6 +13,8 @@ import type {
   AttributeValue,
   BodyMessage,
   DataMessage,
+  FanInOptions,
+  GivenOptions,
   JobOptions,
   MessageOptions,
   NewMessage,
@@ -41,6 +43,12 @@ import {
   rejectUnstoredProperties,
 } from "../validation/unknown-options.ts";
 import { epochMsOf, isTime, wallMsOf } from "./due-time.ts";
+import {
+  type Destination,
+  FAN_IN_OPTIONS,
+  hasFanInOptions,
+  withFanInOptions,
+} from "./fan-in-options.ts";
 import { forwardedMessage, isReceived } from "./forwarded-message.ts";
 import { JOB_OPTIONS, jobOptionsOf } from "./job-options.ts";
 
@@ -60,16 +68,13 @@ export interface OutgoingMessage {
 const MESSAGE_BYTES_MAX = RELAXED_LIMITS.maximumMessageBytes.max;
 
 /** The properties of a queue or topic that affect message validation. */
-export interface QueueTraits {
+export interface QueueTraits extends Destination {
   readonly name: string;
-  /** Defaults to "queue". */
-  readonly kind?: "queue" | "topic";
-  readonly isFifo: boolean;
   /** The clock against which `at` is measured. */
   readonly timers: Timers;
 }
 
-const OPTIONS: RulesOf<Omit<MessageOptions, keyof JobOptions>> = {
+const OPTIONS: RulesOf<Omit<MessageOptions, keyof JobOptions | keyof FanInOptions>> = {
   delayMs: integerInRange(RELAXED_LIMITS.messageDelayMs),
   at: isTime,
   traceHeader: isTraceHeader,
@@ -77,7 +82,8 @@ const OPTIONS: RulesOf<Omit<MessageOptions, keyof JobOptions>> = {
   key: isId,
   attributes: checkedLater,
 };
-const ALL_OPTIONS = { ...OPTIONS, ...JOB_OPTIONS };
+const COMMON_OPTIONS = { ...OPTIONS, ...JOB_OPTIONS };
+const ALL_OPTIONS = { ...COMMON_OPTIONS, ...FAN_IN_OPTIONS };
 const MESSAGE: RulesOf<BodyMessage> = {
   data: checkedLater,
   body: checkedLater,
@@ -117,13 +123,13 @@ export function toOutgoingMessage(
   const bodyBytes = sizeOfBody(body);
   const bytes = checkSize(attributes?.reduce(addAttributeSize, bodyBytes) ?? bodyBytes);
   const message = { body, delayMs, attributes, traceHeader, bodyBytes, bytes };
-  const job = jobOptionsOf(options, queue.isFifo);
+  const job = withFanInOptions(jobOptionsOf(options, queue.isFifo), options, delayMs, queue);
   if (groupId === undefined && deduplicationId === undefined && job === undefined) return message;
   return { groupId, deduplicationId, job, ...message };
 }
 
 /** Recognises the most common messages several times as fast as a lookup of each property in the table of rules. */
-function hasOnlyContent(message: MessageOptions): boolean {
+function hasOnlyContent(message: GivenOptions): boolean {
   if (message.attributes === null || message.traceHeader === null) return false;
   for (const name in message) {
     if (name !== "body" && name !== "data" && name !== "attributes" && name !== "traceHeader")
@@ -133,13 +139,14 @@ function hasOnlyContent(message: MessageOptions): boolean {
 }
 
 /** Returns the options of a message, with `null` and numbers as text converted. Throws for an unknown property. */
-export function optionsOf(message: MessageOptions): MessageOptions {
+export function optionsOf(message: GivenOptions): GivenOptions {
   rejectUnstoredProperties("a message", message, MESSAGE);
-  return isRecord(message) ? normalise(message, ALL_OPTIONS) : message;
+  const rules = hasFanInOptions(message) ? ALL_OPTIONS : COMMON_OPTIONS;
+  return isRecord(message) ? normalise(message, rules) : message;
 }
 
 /** Throws INVALID_ARGUMENT if an option of a message is invalid or contradicts another. */
-export function checkMessageOptions(options: MessageOptions): void {
+export function checkMessageOptions(options: GivenOptions): void {
   const { delayMs, at, traceHeader, groupId, key } = options;
   // Most messages have at most a trace header, and need no pass over the table of rules.
   const hasIds = groupId !== undefined || key !== undefined;
@@ -162,7 +169,7 @@ export function rejectMessageOptions(options: unknown): void {
 }
 
 /** Returns the delay that `delayMs` or `at` asks for. Throws INVALID_ARGUMENT if `at` is too far away. */
-export function delayOf({ delayMs, at }: MessageOptions, timers: Timers): number | undefined {
+export function delayOf({ delayMs, at }: GivenOptions, timers: Timers): number | undefined {
   if (at === undefined) return delayMs === undefined ? undefined : roundUp(delayMs);
   const untilMs = Math.max(0, Math.ceil(epochMsOf(at) - wallMsOf(timers)));
   if (untilMs <= RELAXED_LIMITS.messageDelayMs.max) return untilMs;

@@ -2,9 +2,16 @@
  * Decides what happens to automatically batched sends after a node has rejected their whole batch. The callers did not
  * choose to share a batch, so a send must fail only for a reason that would also apply to it alone.
  */
-import { hasReason, KQueueyError } from "@kqueuey/contract";
+import { type ErrorCode, hasReason, KQueueyError } from "@kqueuey/contract";
 import { slotOf } from "./job-options.ts";
 import type { OutgoingMessage } from "./outgoing-message.ts";
+
+/** The errors that may be due to the parent that one of the messages names. */
+const PARENT_ERRORS: ReadonlySet<ErrorCode | undefined> = new Set([
+  "PARENT_NOT_WAITING",
+  "QUEUE_NOT_FOUND",
+  "ACCESS_DENIED",
+] as const);
 
 /** The sends that fail with the batch's error, and the batches that remain to be sent, in order. */
 interface Verdict<Entry> {
@@ -27,7 +34,9 @@ export function divideRejected<Entry extends { readonly message: OutgoingMessage
   const mayConcernJob =
     (code === "UNSUPPORTED" || code === "INVALID_ARGUMENT") &&
     batch.some(({ message }) => message.job !== undefined);
-  if (batch.length > 1 && (code === "QUEUE_FULL" || mayConcernJob)) {
+  const mayConcernParent =
+    PARENT_ERRORS.has(code) && batch.some(({ message }) => message.job?.parent !== undefined);
+  if (batch.length > 1 && (code === "QUEUE_FULL" || mayConcernJob || mayConcernParent)) {
     const half = Math.ceil(batch.length / 2);
     return { rejected: [], remaining: [batch.slice(0, half), batch.slice(half), ...later] };
   }

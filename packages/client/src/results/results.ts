@@ -1,6 +1,7 @@
 /** Reads the results of messages, with as many long polls as the caller's wait needs. */
 
 import { isRecord, JOB_LIMITS, KQueueyError } from "@kqueuey/contract";
+import { childCountsOf } from "../admin/job-details.ts";
 import type { NewMessage } from "../api/new-message.ts";
 import type {
   JobResult,
@@ -181,7 +182,7 @@ function keepingResult(message: NewMessage): NewMessage {
 }
 
 function resultOf<Result>(messageId: string, response: ResultResponse): JobResult<Result> {
-  const { result, progress, failure } = response;
+  const { result, progress, failure, children } = response;
   const text = result.case === "text" ? result.value : undefined;
   return {
     messageId,
@@ -192,6 +193,7 @@ function resultOf<Result>(messageId: string, response: ResultResponse): JobResul
     body: result.case === "data" ? new Uint8Array(result.value) : new TextEncoder().encode(text),
     progress,
     lastError: failure,
+    ...(children && { children: childCountsOf(children) }),
   };
 }
 

@@ -7,6 +7,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import type { Timers } from "../api/transport.ts";
 import type { Message } from "../api/types.ts";
 import type { CallerContext } from "../async/caller-context.ts";
+import { runInChildScope } from "../async/child-scope.ts";
 import { isAbort } from "../async/is-abort.ts";
 import { noop } from "../async/noop.ts";
 import { isPromiseLike } from "../async/promise-like.ts";
@@ -110,7 +111,11 @@ export class HandlerRunner {
     }
     let value: unknown;
     try {
-      value = this.#deps.context.run(this.#callHandler, message, running);
+      value = this.#deps.context.run(
+        message.hasParent ? this.#callChildHandler : this.#callHandler,
+        message,
+        running,
+      );
     } catch (error) {
       this.discardAndFail(running, error);
       return;
@@ -163,6 +168,9 @@ export class HandlerRunner {
     const result = this.#handler(message, running);
     return isPromiseLike(result) ? Promise.resolve(result) : result;
   };
+
+  readonly #callChildHandler = (message: Message, running: ActiveHandler): unknown =>
+    runInChildScope(running, () => this.#callHandler(message, running));
 
   /** Returns a message that no call has got to the queue without counting the receive, unless it is already settled. */
   skip(running: ActiveHandler): void {

@@ -5,6 +5,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import type { BatchHandler } from "../../api/batch-handler-types.ts";
 import type { Timers } from "../../api/transport.ts";
 import type { CallerContext } from "../../async/caller-context.ts";
+import { runInChildScope } from "../../async/child-scope.ts";
 import { noop } from "../../async/noop.ts";
 import { Postpone } from "../../failures/postpone.ts";
 import { type AbortCause, isUnfinished } from "../../leases/job-ending.ts";
@@ -153,7 +154,9 @@ export class BatchCall {
 
   readonly #invoke = async (handler: BatchHandler): Promise<unknown> => {
     const messages = this.members.map(({ message }) => message);
-    const call = (): unknown => handler(messages, this.#marks);
+    const plain = (): unknown => handler(messages, this.#marks);
+    const hasChild = messages.some(({ hasParent }) => hasParent);
+    const call = hasChild ? (): unknown => runInChildScope(this, plain) : plain;
     const { tracing, queue } = this.#deps;
     return tracing === undefined ? call() : tracing.batch(queue, messages, this, call);
   };

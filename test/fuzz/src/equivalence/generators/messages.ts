@@ -195,6 +195,8 @@ export function observeDelivery(caller: Caller, message: Message) {
     sender: message.sender,
     sentAtMs: message.sentAtMs,
     firstReceivedAtMs: message.firstReceivedAtMs,
+    children: message.children,
+    hasParent: message.hasParent,
   } satisfies Record<Exclude<keyof Message, Unobserved>, unknown>;
   return { label, hasHigherToken, ...properties };
 }

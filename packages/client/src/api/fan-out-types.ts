@@ -1,0 +1,41 @@
+/** Public types of `fanOut`, which sends a parent and its children. */
+
+import type { FanInOptions, NewMessage } from "./new-message.ts";
+import type { Uninferred } from "./uninferred.ts";
+
+/** A queue handle, whose data type then applies to the message, or the name of a queue. */
+export type FanOutTarget = string | { readonly name: string; send(message: never): unknown };
+
+/** A message for the queue `Target`, with the options `Options` in place of those that `fanOut` sets itself. */
+export type FanOutMessage<Target, Options> = Target extends {
+  send(message: infer Message): unknown;
+}
+  ? { readonly queue: Target } & WithOptions<Message, Options>
+  : { readonly queue: Target } & WithOptions<NewMessage, Options>;
+
+type WithOptions<Message, Options> = Message extends string | Uint8Array
+  ? never
+  : Omit<Message, keyof FanInOptions> & Options;
+
+/** The argument of {@link ClusterClient.fanOut}. */
+export interface FanOut<
+  ParentQueue extends FanOutTarget = FanOutTarget,
+  ChildQueues extends readonly FanOutTarget[] = readonly FanOutTarget[],
+> {
+  /** The message that waits, with its `queue`. Its `key` is required, because it makes the call safe to repeat. */
+  readonly parent: { readonly queue: ParentQueue } & Uninferred<
+    FanOutMessage<
+      ParentQueue,
+      { readonly key: string } & Pick<FanInOptions, "allowFailures" | "parent">
+    >
+  >;
+  /**
+   * Up to 100,000 messages, each with its `queue`. The position in this array is the child's index. A child may have a
+   * `key` only if it is itself a parent, with the option `children`.
+   */
+  readonly children: {
+    readonly [Index in keyof ChildQueues]: { readonly queue: ChildQueues[Index] } & Uninferred<
+      FanOutMessage<ChildQueues[Index], Pick<FanInOptions, "children" | "allowFailures">>
+    >;
+  };
+}

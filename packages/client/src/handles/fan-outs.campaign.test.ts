@@ -1,0 +1,98 @@
+/** Tests what `fanOut` and the options of parents and children refuse, before anything is stored. */
+import { describe, expect, onTestFinished, test } from "vitest";
+import { POSITIVE, startJobCluster, textsIn } from "../../test/job-cluster.ts";
+import { withWelcome } from "../../test/older-transport.ts";
+import { js } from "../../test/untyped.ts";
+import { createClient } from "../client.ts";
+
+const PARENT = { queue: "q", body: "parent", key: "k" };
+const CHILD = { queue: "other", body: "child" };
+const PLACE = { queue: "q", id: "0b5d50be-f5df-84f0-97aa-bb784e8820a1", index: 0 };
+
+describe("invalid input", () => {
+  test("fanOut stores no parent if any message or queue is invalid", async () => {
+    const { client } = await startJobCluster();
+    await client.createQueue("small", { attributes: { maximumMessageBytes: 1_024 } });
+    await client.createQueue("q.fifo");
+    const positive = client.queue("other", { schema: POSITIVE });
+    const nested = { ...CHILD, key: "inner", children: 1 };
+    const withChild = (child: unknown): object => ({ parent: PARENT, children: [nested, child] });
+    const withParent = (changes: object): object => ({
+      parent: { ...PARENT, ...changes },
+      children: [CHILD],
+    });
+    const cases: readonly (readonly [unknown, RegExp])[] = [
+      [undefined, /an object with parent and children/],
+      [{ parent: PARENT, children: new Set([CHILD]) }, /must be an array/],
+      [{ parent: PARENT, children: [], allowFailures: true }, /no option allowFailures/],
+      [{ parent: PARENT, children: Array(100_001).fill(CHILD) }, /at most 100000/],
+      [withParent({ key: undefined }), /the parent's key/],
+      [withParent({ children: 5 }), /fanOut sets it/],
+      [withParent({ delayMs: 1 }), /cannot have a delay/],
+      [withParent({ slot: "s" }), /cannot have a slot/],
+      [withParent({ queue: "q.fifo", groupId: "g" }), /FIFO queues do not support parents/],
+      [withChild("text"), /^child 1: .*a message with its queue/],
+      [withChild({ ...CHILD, body: "" }), /^child 1: .*empty/],
+      [withChild({ ...CHILD, key: "own" }), /^child 1: .*own deduplication key/],
+      [withChild({ ...CHILD, slot: "s", replace: false }), /^child 1: .*cannot be unique/],
+      [withChild({ ...CHILD, parent: PLACE }), /^child 1: .*fanOut sets it/],
+      [withChild({ ...CHILD, inheritsParent: true }), /^child 1: only a follow-up/],
+      [withChild({ ...CHILD, attributes: { "a b": "c" } }), /^child 1: attribute name/],
+      [withChild({ ...CHILD, page: 7 }), /^child 1: the property page/],
+      [withChild(nested), /^child 1: the key/],
+      [withChild({ queue: "other", data: new Set() }), /^child 1: .*Set/],
+      [withChild({ queue: positive, data: -1 }), /^child 1: .*positive number/],
+      [withChild({ queue: "q.fifo", body: "a" }), /^child 1: .*needs a groupId/],
+      [withChild({ queue: client.topic("t"), body: "a" }), /^child 1: .*not to topics/],
+      [withChild({ queue: "small", body: "x".repeat(1_025) }), /^child 1: .*small is 1024/],
+      [withChild({ queue: "missing", body: "a" }), /missing/],
+    ];
+    for (const [fanOut, error] of cases)
+      await expect(client.fanOut(js(fanOut))).rejects.toThrow(error);
+    expect([await textsIn(client, "q"), await textsIn(client, "other")]).toEqual([[], []]);
+  });
+
+  test("topics, schedules and imports refuse the options, and so does a second heir", async () => {
+    const { client, queue } = await startJobCluster();
+    const refusal = /cannot be a parent or a child/;
+    for (const options of [{ children: 1 }, { parent: PLACE }]) {
+      const message = { body: "a", ...options };
+      await expect(client.topic("t").publish(message)).rejects.toThrow(refusal);
+      await expect(queue.putSchedule("s", { everyMs: 60_000, message })).rejects.toThrow(refusal);
+      await expect(client.importMessages("q", [{ importId: "i", message }])).rejects.toThrow(
+        refusal,
+      );
+    }
+    const heir = { queue: "other", message: { body: "a", inheritsParent: true } };
+    await expect(queue.complete("r", { send: [heir, heir] })).rejects.toThrow(/only one follow-up/);
+  });
+});
+
+test("a node of the previous release gets no parent or child, but the sends next to them", async () => {
+  const { kq, client } = await startJobCluster();
+  const transport = withWelcome(kq.transport, { featureLevel: 9, protocolVersion: 23 });
+  const older = createClient({ endpoints: kq.endpoints, transport });
+  onTestFinished(() => older.close());
+  const unsupported = { code: "UNSUPPORTED", details: { feature: "parents and children" } };
+  const queue = older.queue("q");
+  await expect(older.fanOut({ parent: PARENT, children: [CHILD] })).rejects.toMatchObject(
+    unsupported,
+  );
+  const sent = await Promise.allSettled([
+    queue.send("first"),
+    queue.send({ body: "child", parent: PLACE }),
+    queue.send({ body: "second", allowFailures: false }),
+  ]);
+  expect(sent).toMatchObject([
+    { status: "fulfilled" },
+    { reason: unsupported },
+    { status: "fulfilled" },
+  ]);
+  const [message = ""] = await queue.receive();
+  const send = [{ queue: "other", message: { body: "child", parent: PLACE } }];
+  await expect(queue.complete(message, { send })).rejects.toMatchObject(unsupported);
+  expect([await textsIn(client, "q"), await textsIn(client, "other")]).toEqual([
+    ["first", "second"],
+    [],
+  ]);
+});

@@ -1,0 +1,227 @@
+/**
+ * Implements `fanOut`, which sends a parent and then its children.
+ *
+ * A parent has no deadline, so a child that the cluster refuses would leave it waiting forever. Every message is
+ * therefore validated before the parent is sent. The children are serialised a second time when they are sent, so that
+ * only the batches in flight are in memory.
+ */
+import {
+  CLIENT_CAPS,
+  describeInvalidAttributes,
+  isFifoQueueName,
+  isRecord,
+  JOB_LIMITS,
+  KQueueyError,
+  RELAXED_LIMITS,
+} from "@kqueuey/contract";
+import type { Admin } from "../admin/admin.ts";
+import type { CallOptions } from "../api/call-options.ts";
+import type { NewMessage, ParentRef } from "../api/new-message.ts";
+import type { QueueHandle } from "../api/queue-handle-types.ts";
+import type { Timers } from "../api/transport.ts";
+import { allSettledOrThrow } from "../async/all-settled.ts";
+import { isInChildScope } from "../async/child-scope.ts";
+import { toOutgoingMessage } from "../producer/outgoing-message.ts";
+import {
+  CALL_RULES,
+  checkedLater,
+  checkOptions,
+  checkQueueName,
+  invalidValue,
+} from "../validation/arguments.ts";
+import { rejectUnknownOptions } from "../validation/unknown-options.ts";
+import { BaseQueue } from "./base-queue.ts";
+
+/** The number of queues that one call describes, or sends to, at a time. */
+const QUEUES_AT_ONCE = 8;
+/** How long a queue that has been described is assumed to exist, and to keep its maximum message size. */
+const DESCRIPTION_AGE_MS_MAX = 5_000;
+
+/** The collaborators of `FanOuts`. */
+export interface FanOutsDeps {
+  readonly admin: Admin;
+  readonly timers: Timers;
+  queue(name: string): Pick<QueueHandle, "send" | "sendBatch">;
+}
+
+/** A message with the property `queue`. */
+type Addressed = Exclude<NewMessage, string | Uint8Array> & { readonly queue: unknown };
+
+/** The children that go to one queue. */
+interface QueueShare {
+  readonly queue: string;
+  readonly children: { readonly index: number; readonly child: Addressed }[];
+  largest: { readonly index: number; readonly bytes: number };
+}
+
+/** Runs the `fanOut` calls of one client. */
+export class FanOuts {
+  readonly #deps: FanOutsDeps;
+  readonly #described = new Map<string, { readonly atMs: number; readonly bytesMax: number }>();
+
+  constructor(deps: FanOutsDeps) {
+    this.#deps = deps;
+  }
+
+  async run(fanOut: unknown, given: CallOptions): Promise<{ readonly messageId: string }> {
+    const options = checkOptions("fanOut", given, CALL_RULES);
+    const { parent, children } = checkFanOut(fanOut);
+    const queue = queueNameOf(parent);
+    const message = await serialise(parent, { children: children.length });
+    this.#validate(queue, message);
+    const shares = await this.#validateChildren(children, queue);
+    await forEachShare(shares, (share) => this.#checkQueue(share, options));
+    // The cluster refuses a repeated parent that has another number of children.
+    const { messageId } = await this.#deps.queue(queue).send(message, options);
+    const stored = { queue, id: messageId };
+    try {
+      await forEachShare(shares, (share) =>
+        this.#deps.queue(share.queue).sendBatch(messagesOf(share, stored), options),
+      );
+    } catch (thrown) {
+      const error = KQueueyError.from(thrown);
+      if (error.code !== "PARENT_NOT_WAITING") throw incompleteError(error, messageId);
+    }
+    return { messageId };
+  }
+
+  /** Returns the size of a message. Throws if the client or the cluster would refuse it. */
+  #validate(name: string, message: NewMessage): number {
+    const traits = { name, isFifo: isFifoQueueName(name), timers: this.#deps.timers };
+    const { attributes = [], bytes } = toOutgoingMessage(message, traits);
+    const problem = describeInvalidAttributes(attributes, RELAXED_LIMITS);
+    if (problem !== undefined) throw new KQueueyError("INVALID_MESSAGE", problem);
+    return bytes;
+  }
+
+  async #validateChildren(
+    children: readonly unknown[],
+    parentQueue: string,
+  ): Promise<QueueShare[]> {
+    const shares = new Map<string, QueueShare>();
+    const keys = new Set<string>();
+    for (const [index, child] of children.entries()) {
+      try {
+        checkIsAddressed("a child", child, "parent");
+        const queue = queueNameOf(child);
+        const parent = { queue: parentQueue, id: "", index };
+        const bytes = this.#validate(queue, await serialise(child, { parent }));
+        if (typeof child.key === "string") addUniqueKey(keys, queue, child.key);
+        const share = shares.get(queue) ?? { queue, children: [], largest: { index, bytes } };
+        shares.set(queue, share);
+        share.children.push({ index, child });
+        if (bytes > share.largest.bytes) share.largest = { index, bytes };
+      } catch (error) {
+        throw childError(index, KQueueyError.from(error));
+      }
+    }
+    return [...shares.values()];
+  }
+
+  /** Throws unless the queue exists and accepts its largest child. Only a recent acceptance is taken from the cache. */
+  async #checkQueue({ queue, largest }: QueueShare, options: CallOptions): Promise<void> {
+    const atMs = this.#deps.timers.nowMs();
+    const known = this.#described.get(queue);
+    const isRecent = known !== undefined && atMs - known.atMs < DESCRIPTION_AGE_MS_MAX;
+    if (isRecent && largest.bytes <= known.bytesMax) return;
+    const { attributes } = await this.#deps.admin.describeAttributes(queue, options);
+    const bytesMax = attributes.maximumMessageBytes;
+    if (CLIENT_CAPS.handles(this.#described.size)) this.#described.clear();
+    this.#described.set(queue, { atMs, bytesMax });
+    if (largest.bytes <= bytesMax) return;
+    const text = `the message has ${largest.bytes} bytes including its attributes; the limit of ${queue} is ${bytesMax}`;
+    throw childError(largest.index, new KQueueyError("MESSAGE_TOO_LARGE", text));
+  }
+}
+
+function checkFanOut(fanOut: unknown): {
+  readonly parent: Addressed;
+  readonly children: readonly unknown[];
+} {
+  if (isInChildScope()) {
+    const text =
+      "fanOut was called by the handler of a child, whose parent would not wait for the new messages: " +
+      "send the inner parent as a child with children and a key, and call fanOut with that key outside this handler";
+    throw new KQueueyError("INVALID_ARGUMENT", text);
+  }
+  if (!isRecord(fanOut))
+    throw invalidValue("the argument of fanOut", fanOut, "an object with parent and children");
+  rejectUnknownOptions("fanOut", fanOut, { parent: checkedLater, children: checkedLater });
+  const { parent, children } = fanOut;
+  checkIsAddressed("the parent", parent, "children");
+  if (typeof parent.key !== "string")
+    throw invalidValue(
+      "the parent's key",
+      parent.key,
+      "a string, so that the call can be repeated",
+    );
+  if (!Array.isArray(children)) throw invalidValue("children", children, "an array of messages");
+  const { max } = JOB_LIMITS.children;
+  if (children.length > max)
+    throw invalidValue("the number of children", children.length, `at most ${max}`);
+  // The copy keeps the number of children fixed during the call.
+  return { parent, children: [...children] };
+}
+
+/** `reserved` is the option that `fanOut` sets on this message. */
+function checkIsAddressed(
+  subject: string,
+  message: unknown,
+  reserved: "parent" | "children",
+): asserts message is Addressed {
+  if (!isRecord(message) || message["queue"] === undefined)
+    throw invalidValue(subject, message, "a message with its queue, such as { queue, data }");
+  if ((message[reserved] ?? undefined) === undefined) return;
+  const text = `${subject} of fanOut cannot have the option ${reserved}, because fanOut sets it`;
+  throw new KQueueyError("INVALID_ARGUMENT", text);
+}
+
+function queueNameOf({ queue }: Addressed): string {
+  if (!isRecord(queue)) return checkQueueName(queue);
+  // A handle may come from another copy of this package, so its class does not identify a topic.
+  if (!("publishBatch" in queue)) return checkQueueName(queue["name"]);
+  throw new KQueueyError("INVALID_ARGUMENT", "fanOut sends to queues, and not to topics");
+}
+
+/** Adds the options, and applies the schema of the message's queue handle. */
+function serialise(
+  { queue, ...content }: Addressed,
+  options: { readonly children: number } | { readonly parent: ParentRef },
+): NewMessage | Promise<NewMessage> {
+  const message = { ...content, ...options };
+  return queue instanceof BaseQueue ? queue.serialise(message) : message;
+}
+
+/** The second of two nested parents with one key would be dropped, and its place would never be filled. */
+function addUniqueKey(keys: Set<string>, queue: string, key: string): void {
+  const entry = `${queue} ${key}`;
+  if (keys.has(entry))
+    throw invalidValue("the key", key, "different from that of every other child");
+  keys.add(entry);
+}
+
+async function* messagesOf(
+  { children }: QueueShare,
+  { queue, id }: Omit<ParentRef, "index">,
+): AsyncGenerator<NewMessage> {
+  for (const { index, child } of children) yield serialise(child, { parent: { queue, id, index } });
+}
+
+/** Runs a few calls at a time. After a failure, it starts no more, and waits for the running ones. */
+async function forEachShare(
+  shares: readonly QueueShare[],
+  run: (share: QueueShare) => Promise<unknown>,
+): Promise<void> {
+  for (let start = 0; start < shares.length; start += QUEUES_AT_ONCE)
+    await allSettledOrThrow(shares.slice(start, start + QUEUES_AT_ONCE).map(run));
+}
+
+function childError(index: number, cause: KQueueyError): KQueueyError {
+  const text = `child ${index}: ${cause.message}; nothing was sent`;
+  return new KQueueyError(cause.code, text, { details: { ...cause.details, index }, cause });
+}
+
+function incompleteError(cause: KQueueyError, messageId: string): KQueueyError {
+  const text = `the parent ${messageId} is stored, but some of its children may not be, so repeat the call or cancel the parent: ${cause.message}`;
+  return new KQueueyError(cause.code, text, { details: { messageId }, cause });
+}
