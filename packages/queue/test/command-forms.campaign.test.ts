@@ -189,7 +189,7 @@ sendJobs, child                 71     f586e03f  11             1           [51]
 sendKeyed, child                208    38861a92  11             3           [101 188]     5
 complete, heir                  72     9aade10c  11             2           [52]          5
 deliver, child                  148    eb675f1e  11             1           [130]         5
-deliver, parent                 158    b13e6a49  11             1           [140]         5
+deliver, parent                 158    7b755219  11             1           [140]         5
 reportChildren                  32     e33b3fae  11             1           []            3
 clearReports                    32     12e13a04  11             1           []            3
 `;

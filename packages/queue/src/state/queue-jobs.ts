@@ -5,6 +5,7 @@ import type { StoredMessage } from "../format/commands/outcome.ts";
 import { KEY_WORDS, keyText, readKey } from "../format/keys.ts";
 import type { Detail } from "../format/messages/job-record.ts";
 import { decodeFlag, type GroupOverride, type Limit } from "../format/queues/job-attributes.ts";
+import type { WaitingParents } from "./fan-in/waiting-parents.ts";
 import type { GroupBucket } from "./limits/group-bucket.ts";
 import { decodeGroupBucket } from "./limits/group-bucket.ts";
 import type { Bucket } from "./limits/rate-bucket.ts";
@@ -81,6 +82,8 @@ export class QueueJobs {
   slots: ShardedMap<string, number[]> = new ShardedMap();
   /** The sequence numbers at which the messages that have replaced another are stored, by those of their ids. */
   storedSequences: ShardedMap<number, number> = new ShardedMap();
+  /** Set once the queue has had a waiting parent. A purge or a deletion drops it with the messages. */
+  parents: WaitingParents | undefined = undefined;
   #overrides: readonly GroupOverride[] | undefined = undefined;
   #limits: Map<string, Limit> = new Map();
 
@@ -110,7 +113,9 @@ export class QueueJobs {
 
   /** The estimated memory of the tables. */
   get bytes(): number {
-    return this.buckets.bytes + this.results.bytes + this.schedules.bytes + this.runDecisions.bytes;
+    const { buckets, results, schedules, runDecisions, parents } = this;
+    const blockBytes = parents?.blocks.bytes ?? 0;
+    return buckets.bytes + results.bytes + schedules.bytes + runDecisions.bytes + blockBytes;
   }
 
   /** Whether the queue's checkpoint unit has anything to store for this state. */
@@ -137,6 +142,7 @@ export class QueueJobs {
     yield* this.results.units();
     yield* this.schedules.units();
     yield* this.runDecisions.units();
+    if (this.parents !== undefined) yield* this.parents.blocks.units();
   }
 
   /** Removes the checkpoint units of a deleted queue. */

@@ -143,7 +143,9 @@ export class JobsView {
     if (queue === undefined) return schedules === 0 ? undefined : { ...NO_JOB_COUNTS, schedules };
     const { fair, fifo, jobs } = queue;
     const limitedGroups = fair?.parked.size ?? fifo?.groups.parkedCount ?? 0;
+    const stalledParents = jobs?.parents?.stalledAt(this.#core.now) ?? 0;
     return {
+      ...(stalledParents > 0 && { stalledParents }),
       availableHigh: fair?.readyWith("high") ?? 0,
       availableLow: fair?.readyWith("low") ?? 0,
       limitedGroups,

@@ -14,6 +14,7 @@ import { countEvent } from "../../state/statistics/job-events.ts";
 import { type Call, finishJob, queueOf, reject } from "../call.ts";
 import { originFor } from "../dead-letters/dead-letter.ts";
 import { recordCancellation } from "../dedup/cancelled-keys.ts";
+import { releaseParent, waitingProgress } from "../fan-in/parents.ts";
 import { outlivesRetention } from "../leases/retry.ts";
 import { raiseLevelFor } from "../levels/raise-level.ts";
 import { cancelLease } from "../messages/cancelled-lease.ts";
@@ -50,11 +51,8 @@ function refusable(core: Core, queue: QueueState, { message }: MessageChange): S
   return [{ queueId: queue.id, sequence: asSequence(message) }];
 }
 
-function change(
-  core: Core,
-  queue: QueueState,
-  { action, message, delayMs, origin, retainsFromDue, includesRunning }: MessageChange,
-): JobResult {
+function change(core: Core, queue: QueueState, wanted: MessageChange): JobResult {
+  const { action, message, origin, includesRunning } = wanted;
   const sequence = typeof message === "string" ? queue.jobs?.slots.get(message)?.at(-1) : message;
   const found = sequence === undefined ? undefined : locate(queue, sequence);
   const state = found?.page.state(found.position) ?? STATE.dead;
@@ -76,7 +74,7 @@ function change(
       removeWaiting(core, found);
       return "cancelled";
     case "reschedule":
-      return reschedule(core, found, core.now + (delayMs ?? 0), retainsFromDue);
+      return reschedule(core, found, wanted);
     case "retry":
       return retry(core, found);
   }
@@ -93,10 +91,15 @@ function cancelRunning(core: Core, found: Located, named: MessageChange["message
 function reschedule(
   core: Core,
   message: Located,
-  dueAt: number,
-  retainsFromDue = false,
+  { delayMs = 0, retainsFromDue, acceptsIncomplete }: MessageChange,
 ): JobResult {
   const { page, position } = message;
+  const dueAt = core.now + delayMs;
+  if (waitingProgress(page, position) !== undefined) {
+    if (!acceptsIncomplete) return "waits-for-children";
+    releaseParent(core, message, dueAt);
+    return "rescheduled";
+  }
   // Many messages can expire at once, and this one may be waiting for its turn to be removed.
   if (hasExpired(core, page, position) && !awaitsDelayChange(page, position)) return "gone";
   if (!retainsFromDue && dueAt > core.now && outlivesRetention(core, page, position, dueAt))

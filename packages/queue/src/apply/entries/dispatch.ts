@@ -20,6 +20,7 @@ import { applyEndFreeze, applyFreeze } from "../cluster/freeze.ts";
 import { applySetLayout } from "../cluster/layout.ts";
 import { applyRecoverGroup } from "../cluster/recover-group.ts";
 import { applyClaimKey } from "../dedup/claim-key.ts";
+import { applyReportChildren } from "../fan-in/report-children.ts";
 import { applyComplete } from "../follow-ups/complete.ts";
 import { applyStoreExcerpts } from "../history/recording.ts";
 import { applyTombstoneEarlier } from "../leases/earlier-receipts.ts";
@@ -93,7 +94,7 @@ const APPLY: Readonly<Record<CommandKind, Apply>> = {
   settleShipment: applySettleShipment,
   recall: applyRecall,
   reportRoom: applyReportRoom,
-  reportChildren: (_core, call) => finish(call, false),
+  reportChildren: applyReportChildren,
   clearReports: (_core, call) => finish(call, false),
   sendJobs: applySendJobs,
   sendFifoJobs: applySendJobs,

@@ -1,11 +1,12 @@
 /**
- * Keeps what depends on a message's job record up to date: the timer of its time to live, the index of slots and the
- * count of attempt lists. It changes no message's state, so state-transitions.ts can call it.
+ * Keeps what depends on a message's job record up to date: the timer of its time to live, the indexes of slots and of
+ * waiting parents, and the count of attempt lists. It changes no message's state, so state-transitions.ts can call it.
  */
 
 import { ATTEMPT_LISTS_MAX, ATTEMPTS_MAX } from "../../format/limits.ts";
 import { carriedJob, type Job, PLAIN_JOB } from "../../format/messages/job-record.ts";
 import type { Core } from "../../state/core.ts";
+import { WaitingParents } from "../../state/fan-in/waiting-parents.ts";
 import type { Located } from "../../state/message-location.ts";
 import { FairState } from "../../state/order/fair-state.ts";
 import { jobsOf, type QueuePage, type QueueState } from "../../state/queue.ts";
@@ -26,6 +27,10 @@ export function attachJob(core: Core, page: QueuePage, position: number, job: Jo
   if (dropsAttempts) core.jobs.dropped.attempt += job.attempts.length;
   countJob(core, queue, dropsAttempts ? { ...job, attempts: [] } : job);
   if (job.expiresAt > 0) updateExpiryTimer(jobs, page);
+  if (job.children?.isWaiting === true) {
+    jobs.parents ??= new WaitingParents(core, queue.id);
+    jobs.parents.index(job.children.changedAt, 1);
+  }
   if (job.slot === "") return;
   supersedeSlotResult(jobs, job.slot);
   if (page.originQueue(position) === queue.id)
@@ -93,6 +98,8 @@ export function detachJob(core: Core, page: QueuePage, position: number): Locate
   page.setJob(position, undefined);
   if (job.attempts.length > 0) jobs.attemptLists -= 1;
   if (job.followUp !== undefined) jobs.waitingFollowUps -= 1;
+  if (job.children?.isWaiting === true)
+    jobs.parents?.remove(page.firstSequence + position, job.children);
   if (job.keepResultMs > 0)
     core.jobs.ended.push({ queueId: queue.id, sequence: firstSequenceOf(core, page, position) });
   updateExpiryTimer(jobs, page);
@@ -135,5 +142,7 @@ export function clearJobIndexes(core: Core, queue: QueueState): void {
   jobs.storedSequences = new ShardedMap();
   jobs.waitingFollowUps = 0;
   jobs.attemptLists = 0;
+  jobs.parents?.blocks.drop();
+  jobs.parents = undefined;
   core.jobs.ended.push({ queueId: queue.id, sequence: 0 });
 }

@@ -9,8 +9,10 @@ import {
   WORKER_FLAGS,
 } from "../../format/commands/command.ts";
 import type { GrantedOutcome } from "../../format/commands/outcome.ts";
+import { countsOf } from "../../format/fan-in/child-counts.ts";
 import type { Key } from "../../format/keys.ts";
 import { KEY_WORDS } from "../../format/keys.ts";
+import { hasFanIn, type Job } from "../../format/messages/job-record.ts";
 import type { Core } from "../../state/core.ts";
 import { STEP } from "../../state/core.ts";
 import { envelopeOriginOf } from "../../state/pages/notifications.ts";
@@ -262,14 +264,28 @@ function withJobFields(
   call: Call,
   queue: QueueState,
 ): GrantedOutcome {
-  const keeps = call.leased.map((page, position) => resultDemandOf(page.jobs?.options(position)));
-  const caps = call.leased.map((page, position) => page.jobs?.options(position)?.batchCap ?? 0);
+  const jobs = call.leased.map((page, position) => page.jobs?.options(position));
+  const keeps = jobs.map(resultDemandOf);
   return {
-    ...(caps.some(Boolean) && { batchCaps: new Uint16Array(caps) }),
+    ...(jobs.some((job) => job?.batchCap !== undefined) && {
+      batchCaps: Uint16Array.from(jobs, (job) => job?.batchCap ?? 0),
+    }),
+    ...(jobs.some(hasFanIn) && fanInColumns(jobs)),
     ...(queue.jobs?.isPrioritized === true && { pacing: "prioritized" }),
     ...(isNearLimit(core, queue) && { pacing: "limited" }),
     ...(keeps.some(Boolean) && { keepsResult: new Uint8Array(keeps) }),
     ...outcome,
+  };
+}
+
+function fanInColumns(
+  jobs: readonly (Pick<Job, "children" | "place"> | undefined)[],
+): Pick<GrantedOutcome, "children" | "hasPlace"> {
+  const children = jobs.map((job) => countsOf(job?.children));
+  const places = jobs.map((job) => Number(job?.place !== undefined));
+  return {
+    ...(children.some(Boolean) && { children }),
+    ...(places.some(Boolean) && { hasPlace: new Uint8Array(places) }),
   };
 }
 

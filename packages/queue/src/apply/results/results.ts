@@ -3,6 +3,7 @@
 import { toHex } from "@kqueuey/base";
 import type { Completion } from "../../format/commands/job-commands.ts";
 import type { StoredMessage } from "../../format/commands/outcome.ts";
+import { countsOf } from "../../format/fan-in/child-counts.ts";
 import { sequence as asSequence, queueId } from "../../format/ids.ts";
 import { RESULTS_BYTES_MAX } from "../../format/limits.ts";
 import { messageIdRange } from "../../format/messages/message-id.ts";
@@ -67,6 +68,7 @@ export function storeResult(
     progress: job.progress,
     failure,
     owner: job.owner,
+    ...(job.children !== undefined && { children: countsOf(job.children) }),
   };
   const isLastInSlot = jobs.slots
     .get(job.slot)

@@ -23,6 +23,7 @@ import type { QueueState } from "../../state/queue.ts";
 import { isSuccessor } from "../../state/slots/slot-order.ts";
 import { countEvent } from "../../state/statistics/job-events.ts";
 import { lookUpDuplicate, recordDeduplication, recordedId } from "../dedup/fifo-deduplication.ts";
+import { enqueueParent } from "../fan-in/parents.ts";
 import { forgetUncountedRun } from "../history/recording.ts";
 import { attachJob, hasExpired, startTimeToLive } from "../messages/job-index.ts";
 import { restartRetention } from "../messages/retention.ts";
@@ -145,7 +146,8 @@ export function storeMessage(
   const stored = append(core, queue, message, expected);
   if (options.groupKey !== undefined) joinTenant(core, stored.page, stored.position, groupKey);
   if (options.retainsFromDue && dueAt > core.now) restartRetention(core, stored, dueAt);
-  enqueue(core, stored, job, dueAt);
+  if (job?.children === undefined) enqueue(core, stored, job, dueAt);
+  else enqueueParent(core, stored, job, job.children);
   return stored.page.firstSequence + stored.position;
 }
 

@@ -4,12 +4,13 @@
  *
  *     place     u16 group · u48 queue · u48 sequence · u32 index
  *     options   u8 flags · [u32 number of children] · [place]
- *     progress  u8 flags · u32 total · u32 done · u32 failed · u48 time of the last change
- *               u8 count · u32 for each failed index
+ *     progress  u8 flags · u48 time of the last change · counts (see child-counts.ts)
  */
+
 import { type ByteReader, type ByteWriter, type GroupId, groupId } from "@kqueuey/base";
 import type { QueueId, Sequence } from "../ids.ts";
-import { CHILDREN_MAX, FAILED_INDEXES_MAX } from "../limits.ts";
+import { CHILDREN_MAX } from "../limits.ts";
+import { type ChildCounts, decodeChildCounts, encodeChildCounts } from "./child-counts.ts";
 
 /** Where a parent is stored. A waiting parent never moves, and no other message ever gets its address. */
 export interface ParentAddress {
@@ -37,15 +38,10 @@ export interface FanInOptions {
   readonly inheritsParent?: true | undefined;
 }
 
-/** What a parent knows about its places: `done + failed <= total`, and the others are pending. */
-export interface ChildProgress {
-  readonly total: number;
-  readonly done: number;
-  readonly failed: number;
-  /** The lowest indexes of the failed places, ascending. There are at most 100. */
-  readonly failedIndexes: readonly number[];
+/** What a parent knows about its places. */
+export interface ChildProgress extends ChildCounts {
   readonly allowFailures: boolean;
-  /** When the parent was stored or a place last changed, in cluster time. */
+  /** When the parent was stored or released, or a place last changed, in cluster time. */
   readonly changedAt: number;
   /** False once the parent has been released. */
   readonly isWaiting: boolean;
@@ -121,24 +117,15 @@ export function decodePlace(reader: ByteReader): Place {
 /** Appends the progress of a parent. */
 export function encodeChildProgress(writer: ByteWriter, progress: ChildProgress): void {
   writer.u8((progress.allowFailures ? ALLOWS_FAILURES : 0) + (progress.isWaiting ? IS_WAITING : 0));
-  writer.u32(progress.total);
-  writer.u32(progress.done);
-  writer.u32(progress.failed);
   writer.u48(progress.changedAt);
-  writer.u8(progress.failedIndexes.length);
-  for (const index of progress.failedIndexes) writer.u32(index);
+  encodeChildCounts(writer, progress);
 }
 
 /** Reads the progress of a parent. */
 export function decodeChildProgress(reader: ByteReader): ChildProgress {
   const flags = reader.u8();
-  const [total, done, failed, changedAt] = [reader.u32(), reader.u32(), reader.u32(), reader.u48()];
-  const failedIndexes = Array.from({ length: reader.u8() }, () => reader.u32());
-  if (flags > ALLOWS_FAILURES + IS_WAITING || total > CHILDREN_MAX || done + failed > total)
-    reader.fail();
-  if (failedIndexes.length > Math.min(failed, FAILED_INDEXES_MAX)) reader.fail();
-  if (failedIndexes.some((index) => index >= total)) reader.fail();
+  if (flags > ALLOWS_FAILURES + IS_WAITING) reader.fail();
   const allowFailures = (flags & ALLOWS_FAILURES) !== 0;
   const isWaiting = (flags & IS_WAITING) !== 0;
-  return { total, done, failed, failedIndexes, allowFailures, changedAt, isWaiting };
+  return { allowFailures, changedAt: reader.u48(), isWaiting, ...decodeChildCounts(reader) };
 }

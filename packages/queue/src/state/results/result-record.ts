@@ -2,6 +2,11 @@
 
 import { type ByteReader, type ByteWriter, encodeUtf8 } from "@kqueuey/base";
 import type { StoredMessage } from "../../format/commands/outcome.ts";
+import {
+  type ChildCounts,
+  decodeChildCounts,
+  encodeChildCounts,
+} from "../../format/fan-in/child-counts.ts";
 import { sequence as asSequence, queueId } from "../../format/ids.ts";
 import { RESULT_BYTES_MAX } from "../../format/limits.ts";
 import { decodeShortText } from "../../format/messages/job-record.ts";
@@ -22,12 +27,18 @@ export interface Result {
   /** The last failure reason or, for the status "done", the reason why the value was omitted. */
   readonly failure: string;
   readonly owner?: string | undefined;
+  /** For a parent, its counts when it was released, or when it ended if it was still waiting. */
+  readonly children?: ChildCounts | undefined;
 }
 
 /** Added to the index of the status if the owner follows. */
 const HAS_OWNER = 128;
 /** Added to the index of the status if the record ends with a slot, from feature level 8. */
 const HAS_SLOT = 64;
+/** Added to the index of the status if the counts of a parent follow the owner, from feature level 10. */
+const HAS_CHILDREN = 32;
+/** The estimated memory of the counts of a parent, and of each of its failed indexes. */
+const CHILDREN_BYTES = { counts: 100, index: 8 } as const;
 /** The estimated memory of an entry in the index of results by slot, without the name. */
 const SLOT_BYTES = 120;
 
@@ -55,7 +66,9 @@ export class ResultRecord extends TimedRecord implements TableRecord<ResultKey> 
     this.result = result;
     const texts = encodeUtf8(result.progress + result.failure + (result.owner ?? "")).length;
     const slotBytes = slot === undefined ? 0 : SLOT_BYTES + slot.length;
-    this.bytes = RECORD_BYTES + result.value.length + texts + slotBytes;
+    const indexes = result.children?.failedIndexes;
+    const countBytes = indexes ? CHILDREN_BYTES.counts + indexes.length * CHILDREN_BYTES.index : 0;
+    this.bytes = RECORD_BYTES + result.value.length + texts + slotBytes + countBytes;
   }
 
   encode(writer: ByteWriter): void {
@@ -65,10 +78,11 @@ export class ResultRecord extends TimedRecord implements TableRecord<ResultKey> 
       writer.u48(this.origin.queueId);
       writer.u48(this.origin.sequence);
     }
-    const { status, owner } = this.result;
+    const { status, owner, children } = this.result;
     const flags = (owner === undefined ? 0 : HAS_OWNER) + (this.slot === undefined ? 0 : HAS_SLOT);
-    writer.u8(ENDINGS.indexOf(status) + flags);
+    writer.u8(ENDINGS.indexOf(status) + flags + (children === undefined ? 0 : HAS_CHILDREN));
     if (owner !== undefined) writer.text(owner);
+    if (children !== undefined) encodeChildCounts(writer, children);
     writer.blob(this.result.value);
     writer.text(this.result.progress);
     writer.text(this.result.failure);
@@ -83,11 +97,12 @@ export function decodeResultRecord(reader: ByteReader): ResultRecord {
   const key = sequence === KEY_IS_ID ? reader.text() : sequence;
   const origin = sequence === KEY_IS_ID ? decodeOrigin(reader) : undefined;
   const first = reader.u8();
-  const status = ENDINGS[first % HAS_SLOT];
+  const status = ENDINGS[first % HAS_CHILDREN];
   if (status === undefined) reader.fail();
   const result = {
     status: status ?? "done",
     owner: first < HAS_OWNER ? undefined : decodeOwner(reader),
+    ...((first & HAS_CHILDREN) !== 0 && { children: decodeChildCounts(reader) }),
     value: new Uint8Array(reader.blob()),
     progress: decodeShortText(reader),
     failure: decodeShortText(reader),

@@ -5,6 +5,7 @@ import { wakeAtNextToken } from "../../apply/limits/delivery-limits.ts";
 import { restoreParkedGroups } from "../../apply/limits/parking.ts";
 import type { QueueId } from "../../format/ids.ts";
 import type { Core } from "../../state/core.ts";
+import { RECEIVED_BLOCKS_CONTENT, WaitingParents } from "../../state/fan-in/waiting-parents.ts";
 import { HISTORY_CONTENT } from "../../state/history/history-chunk.ts";
 import { jobsOf, type QueueState } from "../../state/queue.ts";
 
@@ -24,7 +25,11 @@ export function loadRecordUnit(
     );
   const queue = queues.get(id);
   if (content === HISTORY_CONTENT) return queue?.history?.load(number, reader) === true;
-  return queue !== undefined && jobsOf(core, queue).load(number, content, reader);
+  if (queue === undefined) return false;
+  const jobs = jobsOf(core, queue);
+  if (content !== RECEIVED_BLOCKS_CONTENT) return jobs.load(number, content, reader);
+  jobs.parents ??= new WaitingParents(core, id);
+  return jobs.parents.load(number, reader);
 }
 
 /** Sets the timers of a queue whose messages and groups have been linked. */

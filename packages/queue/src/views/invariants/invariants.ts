@@ -4,6 +4,7 @@
  * every load of a checkpoint.
  */
 
+import { waitingProgress } from "../../apply/fan-in/parents.ts";
 import { acceptsMessages, stateName } from "../../apply/messages/state-transitions.ts";
 import { isInReadyHeap } from "../../apply/order/fair.ts";
 import { DUE_MS_MAX, INTERRUPTIONS_MAX } from "../../format/limits.ts";
@@ -19,6 +20,7 @@ import { checkBodyBytes } from "./body-invariants.ts";
 import { checkFair } from "./fair-invariants.ts";
 import { checkFifo } from "./fifo-invariants.ts";
 import { checkJobs } from "./job-invariants.ts";
+import { checkParents } from "./parent-invariants.ts";
 import { checkTopics } from "./topic-invariants.ts";
 import { checkTransfers } from "./transfer-invariants.ts";
 
@@ -123,6 +125,7 @@ function checkQueue(core: Core, queue: QueueState, runPages: RunPages): string |
   const found =
     checkCounters(queue, count) ??
     checkJobs(core, queue) ??
+    checkParents(queue) ??
     checkBodyBytes(queue, runPages) ??
     checkTimerBound(core, queue);
   if (found !== undefined) return found;
@@ -223,7 +226,12 @@ function checkPosition(core: Core, page: QueuePage, position: number): string | 
   if (page.entry(position) > core.appliedIndex)
     return "refers to a log entry that has not been applied";
   const latest = core.now + ((page.flags(position) & FLAG_ORIGIN) === 0 ? 0 : DUE_MS_MAX);
-  if (page.enqueuedSecond(position) * 1_000 > latest) return "was enqueued in the future";
+  // `checkParents` checks the time of a waiting parent.
+  if (
+    page.enqueuedSecond(position) * 1_000 > latest &&
+    waitingProgress(page, position) === undefined
+  )
+    return "was enqueued in the future";
   if (page.enqueuedSecond(position) < page.oldestSecond)
     return "is older than its page's lower bound";
   if (page.oldestSecond < queue.oldestSecond) return "is older than its queue's lower bound";

@@ -40,7 +40,10 @@ function surveyPage(page: QueuePage, steps: readonly ClockStep[], found: Shifted
     const state = page.state(position);
     if (state === STATE.dead) continue;
     if (state !== STATE.delayed && (page.jobs?.expiresAt(position) ?? 0) === 0) continue;
-    const storedMs = page.storedSecond(position) * 1_000;
+    // A parent has no deadline until its release, which is its last change.
+    const progress = page.jobs?.options(position)?.children;
+    if (progress?.isWaiting === true) continue;
+    const storedMs = Math.max(page.storedSecond(position) * 1_000, progress?.changedAt ?? 0);
     let offsetMs = 0;
     for (const { afterMs, steppedMs } of steps) if (storedMs <= afterMs) offsetMs += steppedMs;
     if (Math.abs(offsetMs) < CLOCK_JUMP_MS_MIN) continue;

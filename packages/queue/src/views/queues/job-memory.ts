@@ -56,7 +56,8 @@ export function jobStateBytes(queue: QueueState): number {
   // A waiting group gets its bucket in a receive, which is too late to refuse it.
   const expected = attributes.jobs?.groupLimit?.rate === undefined ? 0 : (groups?.count ?? 0);
   const bucketBytes = Math.max(jobs?.buckets.size ?? 0, expected) * BUCKET_BYTES;
-  return queue.jobRecordBytes + queue.failures.bytes + bucketBytes + tableBytes(jobs?.schedules);
+  const recordBytes = tableBytes(jobs?.schedules) + tableBytes(jobs?.parents?.blocks);
+  return queue.jobRecordBytes + queue.failures.bytes + bucketBytes + recordBytes;
 }
 
 /** Whether a validated `putSchedule` would add a schedule to `set`, or make one larger. */

@@ -1,9 +1,10 @@
 /** Looks up the state or the result of one message by its id. */
 
-import { type GroupId, toHex } from "@kqueuey/base";
+import { toHex } from "@kqueuey/base";
 import { firstSequenceOf } from "../../apply/results/results.ts";
-import type { ChildCounts } from "../../format/fan-in/child-counts.ts";
-import type { QueueId, Sequence } from "../../format/ids.ts";
+import { type ChildCounts, countsOf } from "../../format/fan-in/child-counts.ts";
+import type { ParentAddress } from "../../format/fan-in/place.ts";
+import { sequence as asSequence, type QueueId } from "../../format/ids.ts";
 import type { Core } from "../../state/core.ts";
 import { locate } from "../../state/message-location.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
@@ -35,9 +36,7 @@ export interface ResultView {
   /** Set for a parent. The counts stop changing when it is released. */
   readonly children?: ChildCounts | undefined;
   /** The address that children must name. It is set only while a parent waits. */
-  readonly waitingAt?:
-    | { readonly group: GroupId; readonly queueId: QueueId; readonly sequence: Sequence }
-    | undefined;
+  readonly waitingAt?: ParentAddress | undefined;
 }
 
 const UNKNOWN: ResultView = {
@@ -81,6 +80,14 @@ export function viewResult(core: Core, queueId: QueueId, id: Uint8Array): Result
     progress: job?.progress ?? "",
     failure: found.page.failure(found.position),
     owner: job?.owner,
+    ...(job?.children !== undefined && { children: countsOf(job.children) }),
+    ...(job?.children?.isWaiting === true && {
+      waitingAt: {
+        group: core.group,
+        queueId,
+        sequence: asSequence(found.page.firstSequence + found.position),
+      },
+    }),
   };
 }
 

@@ -1,0 +1,112 @@
+/**
+ * What a queue stores for its waiting parents beyond their job records: the blocks of places that their children have
+ * reported, and an index of when each parent last changed. A queue has this state only once it has had such a parent.
+ *
+ *     received block  u48 sequence number of the parent · block
+ */
+
+import type { ByteReader, ByteWriter } from "@kqueuey/base";
+import type { ChildProgress } from "../../format/fan-in/place.ts";
+import {
+  BLOCK_BYTES,
+  BLOCK_PLACES,
+  decodePlaceBlock,
+  encodePlaceBlock,
+  type PlaceBlock,
+} from "../../format/fan-in/place-block.ts";
+import { PARENT_STALLED_MS } from "../../format/limits.ts";
+import { type RecordChunk, RecordTable, type TableRecord } from "../units/record-table.ts";
+import type { UnitDeps } from "../units/units.ts";
+
+/** The content byte of the checkpoint units that hold received blocks. See queue-jobs.ts for the other tables. */
+export const RECEIVED_BLOCKS_CONTENT = 15;
+
+const MINUTE_MS = 60_000;
+
+/** A block of a waiting parent. At least one bit is set, and no place has both of its bits set. */
+export class ReceivedBlock implements PlaceBlock, TableRecord<string> {
+  readonly key: string;
+  readonly bytes: number = BLOCK_BYTES;
+  readonly sequence: number;
+  readonly number: number;
+  readonly bits: Uint8Array;
+  chunk: RecordChunk | undefined = undefined;
+
+  constructor(sequence: number, { number, bits }: PlaceBlock) {
+    this.key = keyOf(sequence, number);
+    this.sequence = sequence;
+    this.number = number;
+    this.bits = bits;
+  }
+
+  encode(writer: ByteWriter): void {
+    writer.u48(this.sequence);
+    encodePlaceBlock(writer, this);
+  }
+}
+
+/** The waiting parents of one queue. The blocks are replicated, and the index is derived from the job records. */
+export class WaitingParents {
+  readonly blocks: RecordTable<string, ReceivedBlock>;
+  /** The number of parents by the minute of cluster time in which they last changed. */
+  readonly #byMinute = new Map<number, number>();
+
+  constructor(deps: UnitDeps, queueId: number) {
+    const table = { content: RECEIVED_BLOCKS_CONTENT, queueId };
+    this.blocks = new RecordTable(deps, table, { bytes: 0 });
+  }
+
+  /** Returns the bits of a parent's block, or undefined if all of its places are pending. */
+  bitsOf(sequence: number, number: number): Uint8Array | undefined {
+    return this.blocks.get(keyOf(sequence, number))?.bits;
+  }
+
+  /** Adds a block to a parent, or replaces the bits of the block that it has. */
+  store(sequence: number, block: PlaceBlock): void {
+    const known = this.blocks.get(keyOf(sequence, block.number));
+    if (known === undefined) {
+      this.blocks.add(new ReceivedBlock(sequence, block));
+      return;
+    }
+    this.blocks.touch(known);
+    known.bits.set(block.bits);
+  }
+
+  /** Removes the blocks and the index entry of a parent that no longer waits. */
+  remove(sequence: number, { total, changedAt }: ChildProgress): void {
+    this.index(changedAt, -1);
+    for (let number = 0; number * BLOCK_PLACES < total; number++) {
+      const block = this.blocks.get(keyOf(sequence, number));
+      if (block !== undefined) this.blocks.remove(block);
+    }
+  }
+
+  /** Adds a parent that last changed at the cluster time `changedAt` to the index, or removes it. */
+  index(changedAt: number, sign: 1 | -1): void {
+    const minute = Math.floor(changedAt / MINUTE_MS);
+    const count = (this.#byMinute.get(minute) ?? 0) + sign;
+    if (count === 0) this.#byMinute.delete(minute);
+    else this.#byMinute.set(minute, count);
+  }
+
+  /** Counts the parents that are stalled at the cluster time `nowMs`. It may count one up to a minute early. */
+  stalledAt(nowMs: number): number {
+    let stalled = 0;
+    for (const [minute, count] of this.#byMinute)
+      if (minute * MINUTE_MS + PARENT_STALLED_MS <= nowMs) stalled += count;
+    return stalled;
+  }
+
+  /** Loads a chunk of blocks. Returns false if it is malformed. */
+  load(number: number, reader: ByteReader): boolean {
+    return this.blocks.load(
+      number,
+      reader,
+      () => new ReceivedBlock(reader.u48(), decodePlaceBlock(reader)),
+    );
+  }
+}
+
+function keyOf(sequence: number, number: number): string {
+  return `${sequence}/${number}`;
+}
