@@ -135,6 +135,7 @@ describe("a waiting parent", () => {
       driver.machine.peek(QUEUE, { order: "delayed", after: 0, limit: 1 })?.messages ?? [];
     const job = { waitsForChildren: true, hasPlace: true, expiresAt: 0, children: { total: 1 } };
     expect(message).toMatchObject({ state: "delayed", untilMs: undefined, job });
+    expect(message?.job?.childrenChangedAt).toBe(driver.timeMs);
     const steps = [{ index: 1, afterMs: driver.timeMs, steppedMs: HOUR }];
     const shifted = (): number => {
       const survey = driver.machine.surveyDeadlines(steps);

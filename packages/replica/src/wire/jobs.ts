@@ -144,7 +144,7 @@ export const JOB_COUNTS: Codec<JobCounts | undefined> = {
 
 /** The job record of an inspected message. */
 export const JOB_VIEW: Codec<JobView> = frozenStruct<
-  Omit<JobView, "children" | "waitsForChildren" | "hasPlace">
+  Omit<JobView, "children" | "waitsForChildren" | "childrenChangedAt" | "hasPlace">
 >({
   priority: oneOf(PRIORITIES),
   slot: text,
