@@ -13,6 +13,7 @@ import { Catalogue, type CatalogueRecord } from "./catalogue/catalogue.ts";
 import { ChainHash } from "./chain-hash.ts";
 import { RequestLedger } from "./dedup/request-ledger.ts";
 import { EntryBudget } from "./entry-budget.ts";
+import { UnreportedBlocks } from "./fan-in/unreported-blocks.ts";
 import { GroupHistories } from "./history/message-history.ts";
 import { MoveTaskTable } from "./moves/move-tasks.ts";
 import { DeadlineIndex } from "./order/deadline-index.ts";
@@ -81,6 +82,7 @@ export const STEP = {
   job: 37,
   timeToLive: 38,
   publish: 110,
+  place: 127,
   grace: 130,
 } as const;
 
@@ -152,6 +154,7 @@ export class Core {
   readonly catalogue: Catalogue = new Catalogue(this.units, (id) => this.schedules.drop(id));
   readonly moves: MoveTaskTable = new MoveTaskTable(this.units);
   readonly transfers: TransferState = new TransferState();
+  readonly unreported: UnreportedBlocks = new UnreportedBlocks(this);
   /** The estimated memory of the copies that wait in all topics. Derived from the pages. */
   readonly backlogMemory: BacklogMemory = { all: 0, full: 0 };
   readonly undeliverable: UndeliverableTally = new UndeliverableTally();
@@ -273,6 +276,7 @@ export class Core {
     yield* this.catalogue.units();
     yield* this.catalogue.subscriptions.units();
     yield* this.schedules.units();
+    yield* this.unreported.units();
     yield* this.moves.all();
     yield* this.requests.allUnits();
   }

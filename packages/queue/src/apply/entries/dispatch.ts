@@ -2,7 +2,7 @@
 
 import type { CommandKind } from "../../format/commands/command.ts";
 import type { Core } from "../../state/core.ts";
-import { type Call, finish } from "../call.ts";
+import type { Call } from "../call.ts";
 import { applyCatalogueStep, applyReserve } from "../catalogue/catalogue-steps.ts";
 import { applyAdvancePartition, applyPartitionQueue } from "../catalogue/generations.ts";
 import { applyConfirmSync, applyToRemoteQueue } from "../catalogue/remote-admin.ts";
@@ -20,6 +20,7 @@ import { applyEndFreeze, applyFreeze } from "../cluster/freeze.ts";
 import { applySetLayout } from "../cluster/layout.ts";
 import { applyRecoverGroup } from "../cluster/recover-group.ts";
 import { applyClaimKey } from "../dedup/claim-key.ts";
+import { applyClearReports } from "../fan-in/children.ts";
 import { applyReportChildren } from "../fan-in/report-children.ts";
 import { applyComplete } from "../follow-ups/complete.ts";
 import { applyStoreExcerpts } from "../history/recording.ts";
@@ -95,7 +96,7 @@ const APPLY: Readonly<Record<CommandKind, Apply>> = {
   recall: applyRecall,
   reportRoom: applyReportRoom,
   reportChildren: applyReportChildren,
-  clearReports: (_core, call) => finish(call, false),
+  clearReports: applyClearReports,
   sendJobs: applySendJobs,
   sendFifoJobs: applySendJobs,
   extendJobs: applyExtendJobs,

@@ -21,6 +21,7 @@ import { jobsOf, type QueueState } from "../../state/queue.ts";
 import { recordFollowUp } from "../../state/statistics/fates.ts";
 import { countFlow } from "../../state/statistics/flow-tally.ts";
 import { type Call, finishJob, queueOf, reject, rejectAsFull } from "../call.ts";
+import { withHeir, yieldPlace } from "../fan-in/children.ts";
 import { checkLease, hasLeaseEnded, settle } from "../leases/settle.ts";
 import { attachJob, isCancelled } from "../messages/job-index.ts";
 import { deleteMessage, detach } from "../messages/state-transitions.ts";
@@ -70,7 +71,10 @@ export function applyComplete(core: Core, call: Call): void {
     finishJob(core, call, "stale");
     return;
   }
-  const messages = completion.messages.length === 0 ? [] : route(core, queue, completion.messages);
+  const messages =
+    completion.messages.length === 0
+      ? []
+      : route(core, queue, withHeir(found, completion.messages));
   if (messages.length > 0 && rejectIfUnstorable(core, call, queue, messages)) return;
   core.touch(queue);
   core.touch(page);
@@ -80,6 +84,7 @@ export function applyComplete(core: Core, call: Call): void {
   );
   detach(core, page, position);
   core.leaseObserver?.onFinished(found.page.queue.id, found.page.token(found.position), 1);
+  yieldPlace(found, completion.messages);
   storeResult(core, found, "done", completion);
   deleteMessage(core, page, position);
   const stored = messages.flatMap((message, i) => shipped[i] ?? storeLocally(core, queue, message));
@@ -154,7 +159,8 @@ function addToOutbox(core: Core, acknowledged: Located, message: FollowUp): Stor
   }
   putOutbox(core, { page, position }, message.target, "follow-up");
   const followUp = { isFifo: message.isFifo, options: copyOptions(message.options) };
-  attachJob(core, page, position, { ...PLAIN_JOB, followUp });
+  const { place } = message.options;
+  attachJob(core, page, position, { ...PLAIN_JOB, followUp, ...(place && { place }) });
   jobsOf(core, queue).followUps += 1;
   recordFollowUp(queue, "forwarded", queue.id, page.firstSequence + position);
   return { queueId: queue.id, sequence: sequence(page.firstSequence + position) };

@@ -23,6 +23,7 @@ import { LEASE_WORDS, NEXT_WORD, PREVIOUS_WORD } from "../../state/pages/lease-p
 import { BASE_WORDS, FLAG_FAILED, STATE, STATE_MASK } from "../../state/pages/page-layout.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import type { OutboxLane } from "../../state/transfers/outbox-lane.ts";
+import { endPlace } from "../fan-in/children.ts";
 import { countJob } from "../messages/job-index.ts";
 import { trackEnqueueSecond } from "../messages/state-transitions.ts";
 import { retainTenant } from "../order/fair.ts";
@@ -87,6 +88,17 @@ export function keepSurvivors(
   core.stored += page.live;
   trackEnqueueSecond(core, page.queue, page.oldestSecond);
   if (page.live <= page.packAt) core.pool.schedulePacking(page);
+}
+
+/** Fails the places of a page's messages that a purge is about to remove. A running job ends with its lease instead. */
+export function failPurgedPlaces(
+  core: Core,
+  page: QueuePage,
+  running: RunningJobs | undefined,
+): void {
+  if ((page.jobs?.places ?? 0) === 0) return;
+  for (let position = 0; position < page.used; position++)
+    if (!survives(page, position) && !running?.has(position)) endPlace(core, { page, position });
 }
 
 /** A follow-up message that a queue sends to itself is purged, as it would have been after its arrival. */

@@ -14,6 +14,7 @@ import { jobsOf, type QueueState } from "../../state/queue.ts";
 import type { QueueJobs } from "../../state/queue-jobs.ts";
 import type { Ending, ResultKey } from "../../state/results/result-record.ts";
 import { ResultRecord } from "../../state/results/result-record.ts";
+import { endPlace } from "../fan-in/children.ts";
 import { recordFinished } from "../history/recording.ts";
 
 const NO_OUTPUT = { result: new Uint8Array(0), omissionReason: "" };
@@ -38,7 +39,8 @@ export function resultKeyOf(
 }
 
 /**
- * Stores how a message ends before it leaves its queue: in the history, and as a result if its sender wants one.
+ * Stores how a message ends before it leaves its queue: in the history, in its place if it is a child, and as a
+ * result if its sender wants one.
  */
 export function storeResult(
   core: Core,
@@ -48,6 +50,7 @@ export function storeResult(
 ): void {
   recordFinished(core, page, position, status);
   const job = page.jobs?.options(position);
+  if (job?.place !== undefined) endPlace(core, { page, position }, status === "done");
   if (job === undefined || job.keepResultMs === 0) return;
   const first = firstSequenceOf(core, page, position);
   if (first === 0) return;

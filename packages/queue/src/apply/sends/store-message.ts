@@ -260,6 +260,7 @@ function storeInFifo(core: Core, queue: QueueState, message: NewMessage, expecte
     ttlMs: options.ttlMs,
     keepResultMs: options.keepResultMs,
     owner: options.owner,
+    place: options.place,
   });
   enqueue(core, stored, job, sendTimeOf(core, message) + queue.attributes.delayMs);
   if (options.deduplicationKey !== undefined)

@@ -25,6 +25,7 @@ import {
 import { countEvent } from "../../state/statistics/job-events.ts";
 import type { ShippedItem } from "../../state/transfers/transfer-state.ts";
 import { type Call, finish, reject } from "../call.ts";
+import { endPlace } from "../fan-in/children.ts";
 import { recordFinished } from "../history/recording.ts";
 import { forgetRooms } from "../moves/destination-room.ts";
 import { countArrivedMove, countSkippedMove, failRefusedMove } from "../moves/move.ts";
@@ -132,11 +133,18 @@ export function applyRecall(core: Core, call: Call): void {
     if (!isCopy && isOnlyForCopies(recall)) continue;
     changed = true;
     if (isCopy) copies.giveUp(message, reason, recall.deadLetters === true);
-    else if (reason === "discarded") remove(core, message);
+    else if (reason === "discarded") discard(core, message);
     else settle(core, describe(message), DELIVERY.noQueue, returned);
   }
   copies.finish();
   finish(call, changed);
+}
+
+/** A keyed follow-up message is discarded once its send has succeeded, and any other because its body is lost. */
+function discard(core: Core, message: Located): void {
+  if (!isKeyedFollowUp(message.page.jobs?.options(message.position)?.followUp))
+    endPlace(core, message);
+  remove(core, message);
 }
 
 function describe(message: Located): ShippedItem {
@@ -169,6 +177,7 @@ function settle(core: Core, item: ShippedItem, result: number, returned: Returne
   // A follow-up message does not belong in the queue whose outbox holds it, and a survivor would have been purged.
   if (item.purpose === "follow-up" || isSurvivor(message)) {
     if (item.purpose === "follow-up") countEvent(message.page.queue, "undeliverable");
+    endPlace(core, message);
     remove(core, message);
     return;
   }

@@ -87,6 +87,8 @@ function store(
   if (queue === undefined || (queue.fifo !== undefined) !== envelope.isFifo)
     return DELIVERY.noQueue;
   if ((queue.topic === undefined) !== (message.publish === undefined)) return DELIVERY.noQueue;
+  // No copy of a published message can hold a place, so the source must count the child as undeliverable.
+  if (queue.topic !== undefined && envelope.job?.place !== undefined) return DELIVERY.noQueue;
   const followUp = envelope.job?.followUp;
   if (envelope.job?.movedSlot !== undefined) raiseLevelFor(core, "suspendsMovedOptions");
   if (envelope.notification) raiseLevelFor(core, "hasTopics");

@@ -95,9 +95,12 @@ export function countUndelayedMessages(command: Uint8Array, queueDelayMs: number
   if (kind !== "send" && kind !== "sendGrouped" && kind !== "sendJobs") return 0;
   const reader = new ByteReader(command, fieldsOffset(command));
   if (kind === "sendJobs") {
-    // A message in a slot may replace another, or have to wait for one.
+    // A message in a slot may replace another, or have to wait for one. A parent waits for its children.
     return readSendJobs(reader, false).filter(
-      ({ options }) => (options.delayMs ?? queueDelayMs) === 0 && options.slot === undefined,
+      ({ options }) =>
+        (options.delayMs ?? queueDelayMs) === 0 &&
+        options.slot === undefined &&
+        (options.children ?? 0) === 0,
     ).length;
   }
   const count = reader.u16();

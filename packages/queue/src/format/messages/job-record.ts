@@ -379,7 +379,9 @@ function decodeMovedSlot(reader: ByteReader, tag: number): MovedSlot {
 
 function decodeFollowUp(reader: ByteReader): FollowUp {
   const isFifo = decodeFlag(reader);
-  return { isFifo, options: copyOptions(decodeOptions(reader)) };
+  const options = copyOptions(decodeOptions(reader));
+  if (options.children !== undefined || options.inheritsParent) reader.fail();
+  return { isFifo, options };
 }
 
 /** Reads a failure reason or a progress report, which have at most 256 bytes. */

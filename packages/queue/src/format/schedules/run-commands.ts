@@ -9,6 +9,7 @@
 import { type ByteReader, type ByteWriter, list, struct, u8, u48 } from "@kqueuey/base";
 import { COMMAND, NO_REQUEST_ID } from "../commands/command.ts";
 import { begin, end } from "../commands/command-encoders.ts";
+import { usesFanIn } from "../fan-in/place.ts";
 import { ID_END, type QueueId } from "../ids.ts";
 import { walkBodyRecord } from "../messages/body-record.ts";
 import {
@@ -102,6 +103,7 @@ function hasMessage(action: RunOffer["action"]): boolean {
 
 function readMessage(reader: ByteReader): LocatedOffer["message"] {
   const options = decodeOptions(reader);
+  if (usesFanIn(options)) reader.fail();
   const offset = reader.position;
   walkBodyRecord(reader);
   return { options, offset, length: reader.position - offset };

@@ -16,6 +16,7 @@ import {
 } from "../commands/command.ts";
 import { begin, end } from "../commands/command-encoders.ts";
 import type { JobMessage } from "../commands/job-commands.ts";
+import { usesFanIn } from "../fan-in/place.ts";
 import { SCHEDULE_BYTES_MAX, SCHEDULE_NAME_LENGTH_MAX } from "../limits.ts";
 import { encodeBodyRecord, readBodyRecord, walkBodyRecord } from "../messages/body-record.ts";
 import { decodeChoice, decodeOptions, encodeOptions } from "../messages/message-options.ts";
@@ -137,6 +138,7 @@ export function decodeScheduleDefinition(bytes: Uint8Array): ScheduleDefinition 
   const missed = decodeChoice(reader, MISSED);
   const overlap = decodeChoice(reader, OVERLAP);
   const options = decodeOptions(reader);
+  if (usesFanIn(options)) reader.fail();
   const offset = reader.position;
   walkBodyRecord(reader);
   if (!reader.ok || reader.remaining > 0 || bytes.length > SCHEDULE_BYTES_MAX) return undefined;

@@ -406,7 +406,9 @@ function readMessage(reader: ByteReader): LocatedMessage | undefined {
     envelope = { notification: readNotification(reader, envelope.originSequence), ...envelope };
     if (envelope.notification === undefined) reader.fail();
   }
-  const { failure } = envelope;
+  const { failure, job } = envelope;
+  // A waiting parent never leaves its queue, because its children know it by its address.
+  if (job?.children?.isWaiting) reader.fail();
   if (failure !== "" && encodeUtf8(failure).length > FAILURE_BYTES_MAX) reader.fail();
   const publish = (flags & PUBLISHES) === 0 ? undefined : readPublishPart(reader, envelope);
   const offset = reader.position;

@@ -30,6 +30,8 @@ const BYTES = {
 export class PageJobs {
   /** The number of messages that have a record. */
   count = 0;
+  /** The number of messages that hold a place in a parent. */
+  places = 0;
   /** The `expiresAt` of each message, negated once its timer has been stopped. */
   expiries: TimerColumn | undefined = undefined;
   readonly #firstSequence: number;
@@ -89,6 +91,7 @@ export class PageJobs {
 
   #account(record: Job, sign: 1 | -1): void {
     this.count += sign;
+    if (record.place !== undefined) this.places += sign;
     if (!this.#shared.includes(record)) this.#recordBytes += sign * bytesOf(record);
   }
 

@@ -5,11 +5,12 @@ import { wakeAtNextToken } from "../../apply/limits/delivery-limits.ts";
 import { restoreParkedGroups } from "../../apply/limits/parking.ts";
 import type { QueueId } from "../../format/ids.ts";
 import type { Core } from "../../state/core.ts";
+import { UNREPORTED_CONTENT } from "../../state/fan-in/unreported-blocks.ts";
 import { RECEIVED_BLOCKS_CONTENT, WaitingParents } from "../../state/fan-in/waiting-parents.ts";
 import { HISTORY_CONTENT } from "../../state/history/history-chunk.ts";
 import { jobsOf, type QueueState } from "../../state/queue.ts";
 
-/** Adds a chunk of a record table to its queue. Returns false if it is malformed. */
+/** Adds a chunk of a record table to its owner. Returns false if it is malformed. */
 export function loadRecordUnit(
   core: Core,
   queues: ReadonlyMap<number, QueueState>,
@@ -19,6 +20,7 @@ export function loadRecordUnit(
   const reader = new ByteReader(bytes, 1);
   const content = reader.u8();
   const id = reader.u48() as QueueId;
+  if (content === UNREPORTED_CONTENT) return id === 0 && core.unreported.load(number, reader);
   if (core.schedules.owns(content))
     return (
       core.catalogue.byId(id) !== undefined && core.schedules.load(id, number, content, reader)

@@ -1,5 +1,6 @@
 /** Checks that the indexes of job control agree with the messages of a queue. */
 
+import type { Place } from "../../format/fan-in/place.ts";
 import type { Job } from "../../format/messages/job-record.ts";
 import type { Core } from "../../state/core.ts";
 import { purposeOf } from "../../state/outbox-messages.ts";
@@ -59,6 +60,12 @@ function hasTimer({ jobs }: QueuePage, position: number): boolean {
   );
 }
 
+function isSamePlace(a: Place | undefined, b: Place | undefined): boolean {
+  const isSameParent =
+    a?.group === b?.group && a?.queueId === b?.queueId && a?.sequence === b?.sequence;
+  return isSameParent && a?.index === b?.index;
+}
+
 function checkJob(page: QueuePage, position: number, job: Job): string | undefined {
   const state = page.state(position);
   const isInOutbox = state === STATE.outbox;
@@ -70,6 +77,8 @@ function checkJob(page: QueuePage, position: number, job: Job): string | undefin
     (isInOutbox && purposeOf({ page, position }) === "follow-up")
   )
     return "disagrees with the outbox on whether it is a follow-up message";
+  if (job.followUp !== undefined && !isSamePlace(job.place, job.followUp.options.place))
+    return "would arrive with another place than it holds in the outbox";
   if (isInOutbox && (job.slot !== "" || job.expiresAt > 0))
     return "has a slot or a time to live in the outbox";
   if (job.expiresAt > 0 && state !== STATE.leased && !hasTimer(page, position))

@@ -37,6 +37,7 @@ export class MemoryMeter {
   #steps = 0;
   #appliedIndex = 0;
   #storageBytesPerMessage = 0;
+  #unreportedBytes = 0;
 
   constructor(core: Core) {
     this.#core = core;
@@ -104,6 +105,7 @@ export class MemoryMeter {
     const { unmeasured } = core;
     if (core.appliedIndex !== this.#appliedIndex) this.#unswept = this.#queues.size;
     this.#appliedIndex = core.appliedIndex;
+    this.#measureUnreported();
     let left = unmeasured.size;
     this.#steps = 0;
     for (const id of unmeasured) {
@@ -124,6 +126,14 @@ export class MemoryMeter {
   /** Measures a queue at once if a command may have emptied it since the last update. */
   updateIfDrained(id: QueueId): void {
     if (this.#core.unmeasured?.has(id) === true && this.messagesOf(id) === 0) this.#measure(id);
+  }
+
+  /** The unreported blocks of fan-in belong to no queue, so only the totals include them. */
+  #measureUnreported(): void {
+    const change = this.#core.unreported.bytes - this.#unreportedBytes;
+    this.#unreportedBytes += change;
+    this.totals.backlog += change;
+    this.totals.heap += change;
   }
 
   #nextOfSweep(): QueueId | undefined {
