@@ -30,6 +30,7 @@ import {
   queueTextBytes,
 } from "./limits/sent-bytes.ts";
 import { authorizeRedrive, authorizeSource, authorizeTarget } from "./move-authorization.ts";
+import { parentQueuesOf } from "./parent-queues.ts";
 import { scanQueueNames } from "./queue-scan.ts";
 import { listVisibleQueueStats } from "./visible-queue-stats.ts";
 
@@ -81,7 +82,10 @@ export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
     startMoveTask: guarded("startMoveTask", startAuthorizedMove(broker, authorizer), {
       movesTo: ({ destination }) => [destination],
     }),
-    send: guarded("send", (...args) => broker.send(...args), { sizeOf: messageBytes }),
+    send: guarded("send", (...args) => broker.send(...args), {
+      sendsTo: (_queue, messages) => parentQueuesOf(messages),
+      sizeOf: messageBytes,
+    }),
     sendPacked: guarded("sendPacked", (...args) => broker.sendPacked(...args), {
       sizeOf: packedBytes,
     }),

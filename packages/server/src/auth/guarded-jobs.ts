@@ -1,7 +1,7 @@
 /** Guards the job control calls that need more checks than their rows in the operation table state. */
 import type { CallContext } from "../broker/broker.ts";
 import { completeAccepted } from "../broker/follow-ups/failed-completions.ts";
-import type { JobApi, QueueAccessCheck, Schedule } from "../broker/job-api.ts";
+import type { FollowUpMessage, JobApi, QueueAccessCheck, Schedule } from "../broker/job-api.ts";
 import { auditAccess } from "./audit/call-audit.ts";
 import type { Authorizer } from "./authorizer.ts";
 import { authorizeAgain, type GuardCall } from "./call-guard.ts";
@@ -31,14 +31,24 @@ export function guardJobCalls(
   };
 }
 
+/** Returns the queues on which a follow-up message needs the right `send`. */
+function queuesChangedBy({ queue, isTopic, message }: FollowUpMessage): string | string[] {
+  if (isTopic) return [];
+  const parent = message.job?.parent;
+  return parent === undefined ? queue : [queue, parent.queue];
+}
+
 /** Refuses the entries that have a follow-up message which the caller may not send or publish. */
 function withAuthorizedTargets(broker: JobApi, authorizer: Authorizer): JobApi["completeBatch"] {
   return (context, queue, entries) =>
     completeAccepted(
       entries,
       (entry) => {
-        for (const { queue: target, isTopic } of entry.messages) {
-          const rejection = authorizer.authorize(context, isTopic ? "publish" : "send", target);
+        for (const { queue: target, isTopic, message } of entry.messages) {
+          const parent = message.job?.parent;
+          const rejection =
+            authorizer.authorize(context, isTopic ? "publish" : "send", target) ??
+            (parent && authorizer.authorize(context, "send", parent.queue));
           if (rejection === undefined) continue;
           authorizer.recordAudit(context, "complete", queue, rejection);
           throw rejection;
@@ -65,8 +75,7 @@ function guardMessageCalls(
       "complete",
       (...args: Parameters<JobApi["complete"]>) => broker.complete(...args),
       {
-        sendsTo: (_source, { messages }) =>
-          new Set(messages.flatMap((each) => (each.isTopic ? [] : each.queue))),
+        sendsTo: (_source, { messages }) => new Set(messages.flatMap(queuesChangedBy)),
         publishesTo: ({ messages }) =>
           new Set(messages.flatMap((each) => (each.isTopic ? each.queue : []))),
         sizeOf: completionBytes,

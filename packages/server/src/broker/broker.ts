@@ -7,6 +7,7 @@
 import type {
   BasicScalar,
   GroupSummary,
+  HotChildCounts,
   HotWorkerReport,
   JobFields,
   KQueueyError,
@@ -273,6 +274,10 @@ export interface ReceivedMessage {
   readonly isResultOptional?: true | undefined;
   /** The latest `LeaseRelease.batchCap` of the message. */
   readonly batchCap?: number | undefined;
+  /** Set for a parent. */
+  readonly children?: HotChildCounts | undefined;
+  /** Set if the message holds a place in a parent. */
+  readonly hasParent?: true | undefined;
 }
 
 /** A lease that a worker releases before its deadline. */

@@ -3,10 +3,12 @@
  * into commands and reads for the queue's Raft group.
  */
 
+import { usesFanIn } from "@kqueuey/contract";
 import type { NodeEngine } from "@kqueuey/replica";
 import type { Broker } from "./broker.ts";
 import { tryCatchUp } from "./calls/current-metadata.ts";
 import { QueueCalls } from "./calls/queue-calls.ts";
+import { sendWithFanIn } from "./fan-in/fan-in-send.ts";
 import { Completions } from "./follow-ups/completions.ts";
 import { ClusterSearch, type ClusterSearchDeps } from "./inspect/cluster-search.ts";
 import { Inspector } from "./inspect/inspector.ts";
@@ -109,7 +111,10 @@ function messageOperations(
   const publisher = new Publisher(calls, nodeTopicSource(new TopicCatalogue(calls)), deps);
   return {
     publish: (...args) => publisher.publish(...args),
-    send: (context, queue, messages) => sender.send(context, queue, messages),
+    send: (context, queue, messages) =>
+      messages.some(({ job }) => usesFanIn(job))
+        ? sendWithFanIn({ calls, sender }, context, queue, messages)
+        : sender.send(context, queue, messages),
     sendPacked: (context, queue, bodies) => sender.sendPacked(context, queue, bodies),
     receive: (context, queue, options) => receiver.receive(context, queue, options),
     tombstone: (context, queue, handles, options) =>

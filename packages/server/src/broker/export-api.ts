@@ -7,7 +7,7 @@ import type { NewMessage } from "./new-message.ts";
 export interface ExportedMessage {
   readonly messageId: string;
   readonly handle: string;
-  readonly obstacle: "in_flight" | "slot" | "expired" | "lost" | undefined;
+  readonly obstacle: "in_flight" | "slot" | "expired" | "lost" | "parent" | "child" | undefined;
   readonly message: NewMessage;
   readonly deduplicationId: string | undefined;
   readonly failure: string | undefined;

@@ -121,6 +121,7 @@ export type ExplanationReason =
   | "full"
   | "limited"
   | "slot"
+  | "children"
   | "moving"
   | "dead_letter"
   | "gone";
@@ -177,6 +178,8 @@ export interface QueueStats {
   readonly recentFailures?: number;
   readonly recentDeliveries?: number;
   readonly recentExpiries?: number;
+  /** The waiting parents whose counts have not changed for a day. Absent if there are none. */
+  readonly stalledParents?: number;
   readonly receivesWaiting: number;
   /** The estimated number of workers in the last 30 to 60 seconds. */
   readonly workers: number;

@@ -1,6 +1,6 @@
 /** The job control part of `Broker`: changing single messages, results and schedules. It mirrors jobs.proto. */
 
-import type { KQueueyError } from "@kqueuey/contract";
+import type { HotChildCounts, KQueueyError } from "@kqueuey/contract";
 import type { CallContext } from "./call-context.ts";
 import type { ExportApi } from "./export-api.ts";
 import type { NewMessage } from "./new-message.ts";
@@ -90,6 +90,8 @@ export interface JobResult {
   readonly result: Uint8Array | undefined;
   readonly progress: string | undefined;
   readonly failure: string | undefined;
+  /** Set for a parent. */
+  readonly children?: HotChildCounts;
 }
 
 /** The messages whose results a call waits for. */
@@ -173,11 +175,15 @@ export interface JobApi extends ExportApi {
     target: CancelTarget,
     checkAccess?: QueueAccessCheck,
   ): Promise<ChangeOutcome>;
-  /** Makes a waiting message available `delayMs` from now. */
+  /** Makes a waiting message available `delayMs` from now. A waiting parent needs `acceptsIncomplete`. */
   rescheduleMessage(
     context: CallContext,
     queue: string,
-    change: { readonly target: MessageTarget; readonly delayMs: number },
+    change: {
+      readonly target: MessageTarget;
+      readonly delayMs: number;
+      readonly acceptsIncomplete?: boolean;
+    },
   ): Promise<ChangeOutcome>;
   /** Returns one dead letter to its source. `queue` is the dead-letter queue or the source. */
   retryMessage(

@@ -2,12 +2,15 @@
  * The job control types that queues, messages and inspections share. They mirror job_types.proto, which documents the
  * ranges and defaults. The broker validates every input and fills in the defaults, so an API only converts shapes.
  */
+import type { HotChildCounts, HotJobOptions } from "@kqueuey/contract";
 
 /** The priority of a message in a standard queue. */
 export type Priority = "high" | "normal" | "low";
 
+type FanInOptions = Pick<HotJobOptions, "children" | "allowFailures" | "parent" | "inheritsParent">;
+
 /** The job control options of one message. As in the protocol, "" and 0 mean unset, except for `maxDelayMs`. */
-export interface JobOptions {
+export interface JobOptions extends FanInOptions {
   /** One of the values of `Priority`. */
   readonly priority?: string | undefined;
   readonly ttlMs?: number | undefined;
@@ -56,6 +59,12 @@ export interface JobDetails {
   readonly attempts: readonly FailedAttempt[];
   readonly progress: string | undefined;
   readonly keepsResult: boolean;
+  /** Set for a parent. */
+  readonly children?: HotChildCounts;
+  /** Set while a parent waits: the time since it was sent or its counts last changed. */
+  readonly childrenUnchangedMs?: number;
+  /** Set if the message holds a place in a parent. */
+  readonly hasParent?: true;
 }
 
 /** Tells a worker not to prefetch at all (`limited`), or to prefetch little (`prioritized`). */

@@ -1,5 +1,6 @@
 /** The message type that sends, publishes, schedules and follow-up messages share, and the result of a send. */
 import type { KQueueyError } from "@kqueuey/contract";
+import type { Place } from "@kqueuey/queue";
 import type { JobOptions } from "./job-types.ts";
 
 /** A message attribute, as in SQS. `type` is String, Number or Binary, with an optional `.label` suffix. */
@@ -31,6 +32,10 @@ export interface NewMessage {
   /** Lets a FIFO queue accept the message without a deduplication id. The SQS API requires one, as Amazon SQS does. */
   readonly isKeyOptional?: true;
   readonly job?: JobOptions | undefined;
+  /** Set by the broker when it has resolved `job.parent`. */
+  readonly place?: Place;
+  /** Set by the broker if the message cannot have its fan-in options. Validation then fails with this error. */
+  readonly refusal?: KQueueyError;
 }
 
 /** The result for one sent message. */

@@ -190,6 +190,21 @@ test("no part of a call with an expired secret runs, whether it makes several en
   expect(await node.cluster.broker.describeQueue(context(), "q")).toMatchObject({ available: 0 });
 });
 
+test("a child that is sent through an edge needs the right to send to the queue of its parent", async () => {
+  const node = await Fixture.open();
+  await node.bench.create("parents");
+  const [parent] = await node.bench.send("parents", [textMessage("p", { job: { children: 1 } })]);
+  await node.access.keys.secure("admin", "test");
+  const job = { parent: { queue: "parents", id: parent?.messageId ?? "", index: 0 } };
+  const send = async (id: string, allow: readonly string[]) => {
+    const caller = await node.callerOf(await node.access.keys.create(id, allow, "test"));
+    return node.edge.send(caller, "q", [textMessage("child", { job })]);
+  };
+  await expect(send("one", ["send:q"])).rejects.toMatchObject({ code: "ACCESS_DENIED" });
+  expect(await send("both", ["send:q", "send:parents"])).toMatchObject([{ ok: true }]);
+  expect(await node.bench.receive("q")).toMatchObject([{ hasParent: true }]);
+});
+
 test.each([1, 3])(
   "a long poll whose key is revoked while it waits gets no message, with %i partitions",
   async (partitions) => {

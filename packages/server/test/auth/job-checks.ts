@@ -102,6 +102,40 @@ export const JOB_CHECKS: Readonly<Record<string, (fixture: Fixture) => Promise<v
     assert.equal((await fixture.call("Complete", "both", request))["outcome"], "effective");
   },
 
+  "a child needs the right to send to the queue of its parent, whether or not that parent exists":
+    async (fixture) => {
+      const [queue, parents] = [await newQueue(fixture), await newQueue(fixture)];
+      await fixture.makeKey("outsider", [`send,receive:${queue}`, `receive:${parents}`]);
+      await fixture.makeKey("producer", [`send:${queue}`, `send:${parents}`]);
+      const messages = [{ text: "x", job: { children: 1 } }];
+      const { results } = await fixture.call("Send", "producer", { queue: parents, messages });
+      const id = String(Object(results)[0].messageId);
+      const { receiptHandle } = await deliver(fixture, queue);
+      const childOf = (parent: JsonObject) => ({ text: "x", job: { parent } });
+      const parent = { queue: parents, id, index: 0 };
+      for (const each of [parent, { ...parent, index: 1 }, { ...parent, queue: "missing" }]) {
+        const entry = { receiptHandle, messages: [{ queue, message: childOf(each) }] };
+        const value = { DataType: "String", StringValue: `${each.queue} ${id} ${each.index}` };
+        const message = { MessageBody: "x", MessageSystemAttributes: { "kqueuey.parent": value } };
+        for (const call of [
+          connect("send", { queue, messages: [childOf(each)] }),
+          connect("complete", { queue, ...entry }),
+          sqsJson("SendMessage", { QueueUrl: queue, ...message }),
+          sqsJson("SendMessageBatch", { QueueUrl: queue, Entries: [{ Id: "a", ...message }] }),
+        ])
+          assert.equal(await fixture.callAs(call, "outsider"), "denied");
+        const batch = await fixture.call("CompleteBatch", "outsider", { queue, entries: [entry] });
+        assert.equal(Object(batch["results"])[0].error.code, "ACCESS_DENIED");
+      }
+      const sent = await fixture.call("Send", "producer", { queue, messages: [childOf(parent)] });
+      assert.equal(Object(sent["results"])[0].error, undefined);
+      const { children } = await fixture.call("GetResult", "producer", {
+        queue: parents,
+        messageId: id,
+      });
+      assert.equal(Object(children).pending, 1);
+    },
+
   "a key that may only send awaits and cancels its own messages, and no others": async (
     fixture,
   ) => {

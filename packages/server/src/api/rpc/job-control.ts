@@ -41,7 +41,7 @@ import { hasSlot } from "../../broker/messages/job-options.ts";
 import { listAllSchedules } from "./all-schedules.ts";
 import { checkQueueName, checkRange, checkTopicName, contextFor } from "./caller.ts";
 import type { Handler, Handlers } from "./handler-types.ts";
-import { toJobOptions } from "./job-conversion.ts";
+import { toChildCounts, toJobOptions } from "./job-conversion.ts";
 import { totalBytes } from "./message-calls.ts";
 import { validateMessage } from "./message-validation.ts";
 import { bytesOf, fromNewMessage, toAttribute } from "./proto-conversion.ts";
@@ -60,9 +60,17 @@ export const JOB_HANDLERS: Handlers<keyof typeof JobService.method> = {
     };
     return { outcome: await broker.cancelMessage(context, queue, which) };
   },
-  async rescheduleMessage(broker, caller, { queue, target, requestId, ...delay }) {
+  async rescheduleMessage(
+    broker,
+    caller,
+    { queue, target, acceptIncomplete, requestId, ...delay },
+  ) {
     const context = contextFor(caller, queue, requestId);
-    const change = { target: fromTarget(target), delayMs: fromDelayFields(delay) ?? 0 };
+    const change = {
+      target: fromTarget(target),
+      delayMs: fromDelayFields(delay) ?? 0,
+      ...(acceptIncomplete && { acceptsIncomplete: true }),
+    };
     return { outcome: await broker.rescheduleMessage(context, queue, change) };
   },
   async retryMessage(broker, caller, { queue, messageId, requestId }) {
@@ -181,13 +189,14 @@ function setPaused(isPaused: boolean): Handler<"pauseSchedule" | "resumeSchedule
 }
 
 function toResult(found: JobResult): Omit<MessageResult, "$typeName" | "$unknown"> {
-  const { messageId, status, result, progress, failure } = found;
+  const { messageId, status, result, progress, failure, children } = found;
   return {
     messageId,
     status,
     result: result === undefined ? { case: undefined } : toTextOrData(result),
     progress,
     failure,
+    children: children && toChildCounts(children),
   };
 }
 

@@ -1,6 +1,12 @@
 /** Converts the job control types of messages from the broker's values to the protobuf messages. */
-import type { MessageInitShape } from "@bufbuild/protobuf";
-import type { JobDetailsSchema, JobOptionsSchema } from "@kqueuey/contract";
+import { create, type MessageInitShape } from "@bufbuild/protobuf";
+import {
+  type ChildCounts,
+  ChildCountsSchema,
+  type HotChildCounts,
+  type JobDetailsSchema,
+  type JobOptionsSchema,
+} from "@kqueuey/contract";
 import type { JobDetails, JobOptions } from "../../broker/job-types.ts";
 
 /** Converts the job options of a stored message. */
@@ -18,7 +24,7 @@ export function toJobOptions(job: JobOptions): MessageInitShape<typeof JobOption
 
 /** Converts the job control state of a peeked or explained message. */
 export function toJobDetails(job: JobDetails): MessageInitShape<typeof JobDetailsSchema> {
-  const { priority, slot, expiresInMs, progress, keepsResult } = job;
+  const { priority, slot, expiresInMs, progress, keepsResult, children, childrenUnchangedMs } = job;
   return {
     priority,
     keepsResult,
@@ -30,5 +36,14 @@ export function toJobDetails(job: JobDetails): MessageInitShape<typeof JobDetail
     expiresInMs:
       expiresInMs === undefined ? undefined : BigInt(Math.max(0, Math.ceil(expiresInMs))),
     progress,
+    children: children && toChildCounts(children),
+    childrenUnchangedMs:
+      childrenUnchangedMs === undefined ? undefined : BigInt(Math.round(childrenUnchangedMs)),
+    hasParent: job.hasParent === true,
   };
+}
+
+/** Converts the counts of a parent's children. */
+export function toChildCounts(counts: HotChildCounts): ChildCounts {
+  return create(ChildCountsSchema, { ...counts, failedIndexes: [...counts.failedIndexes] });
 }

@@ -7,6 +7,7 @@ import {
   EMPTY_BODY,
   isTextId,
   KQueueyError,
+  parseQueueName,
   TEXT_ID_FORM,
 } from "@kqueuey/contract";
 import type { NewMessage } from "../../broker/broker.ts";
@@ -31,6 +32,9 @@ export function validateMessage(message: NewMessage, limits: Limits): KQueueyErr
     validateId("group_id", message.groupId) ??
     validateId("deduplication_id", message.deduplicationId);
   if (idError !== undefined) return idError;
+  const parentQueue = message.job?.parent && parseQueueName(message.job.parent.queue);
+  if (parentQueue?.ok === false)
+    return new KQueueyError("INVALID_ARGUMENT", `parent.queue: ${parentQueue.reason}`);
   const problem = describeInvalidAttributes(attributes, limits);
   return problem === undefined ? undefined : invalid(problem);
 }

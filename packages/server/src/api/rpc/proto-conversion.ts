@@ -57,6 +57,7 @@ import type {
 } from "../../broker/broker.ts";
 import { unpackBodies } from "../../broker/broker.ts";
 import { awsAttributeNames } from "./aws-attributes.ts";
+import { toChildCounts } from "./job-conversion.ts";
 
 const EMPTY: Uint8Array = new Uint8Array(0);
 const UINT32_MAX = 4_294_967_295;
@@ -222,6 +223,8 @@ export function toReceivedMessage(
     keepsResult,
     isResultOptional: message.isResultOptional,
     batchCap: message.batchCap,
+    children: message.children && toChildCounts(message.children),
+    hasParent: message.hasParent,
   };
 }
 

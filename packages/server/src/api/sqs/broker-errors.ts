@@ -24,7 +24,7 @@ const KINDS: Readonly<Record<ErrorCode, AwsErrorName>> = {
   TOPIC_EXISTS: "InvalidParameterValue",
   SUBSCRIPTION_NOT_FOUND: "ResourceNotFound",
   SUBSCRIPTION_EXISTS: "InvalidParameterValue",
-  PARENT_NOT_WAITING: "InvalidParameterValue",
+  PARENT_NOT_WAITING: "ResourceNotFound",
   JOB_FAILED: "InternalFailure",
   RESULT_EXPIRED: "InternalFailure",
   QUEUE_FULL: "OverLimit",

@@ -7,6 +7,7 @@ import type { StoredMessage } from "@kqueuey/queue";
 import type { CallContext } from "../broker.ts";
 import { CallAborter } from "../call-signal.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
+import { withChildKey } from "../fan-in/child-keys.ts";
 import type { FollowUpMessage } from "../job-api.ts";
 import { findRemembered } from "../message-changes/key-lookup.ts";
 
@@ -17,8 +18,9 @@ const LOOKUP_MS_MAX = 2_000;
 export async function findKeyedFollowUp(
   calls: QueueCalls,
   { principal }: CallContext,
-  { queue, isTopic, message: { deduplicationId } }: FollowUpMessage,
+  { queue, isTopic, message }: FollowUpMessage,
 ): Promise<StoredMessage | undefined> {
+  const { deduplicationId } = withChildKey(message);
   if (deduplicationId === undefined || isTopic === true || isFifoQueueName(queue)) return undefined;
   const context = { principal, signal: new CallAborter() };
   const cancelTimer = calls.host.after(LOOKUP_MS_MAX, () => context.signal.abort());

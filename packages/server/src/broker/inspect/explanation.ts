@@ -2,7 +2,7 @@
  * Builds the one-sentence explanation of why a message is not being delivered, including what to do or how long to
  * wait.
  */
-import { ownerOfManagedQueue } from "@kqueuey/contract";
+import { formatCount, type HotChildCounts, ownerOfManagedQueue } from "@kqueuey/contract";
 import { POSTPONEMENTS_COUNTED_MAX, type Restriction, undeliverableCauseOf } from "@kqueuey/queue";
 import type { JobHolder } from "@kqueuey/replica";
 import type { Explanation, PeekedMessage } from "../inspect-api.ts";
@@ -68,6 +68,8 @@ type Diagnosis = Pick<Explanation, "reason" | "text"> & {
 
 /** The failure reason of a message that was dead-lettered at the end of its time to live. */
 const EXPIRED = "expired";
+
+const FAILED_INDEXES_SHOWN = 10;
 
 const GONE = {
   expired: "gone: it expired at the end of its retention period, without being acknowledged",
@@ -180,6 +182,9 @@ function diagnose(facts: ExplanationFacts): Diagnosis {
     const text = `${slot} has another message in flight: this one is delivered after that one has ended`;
     return { reason: "slot", text };
   }
+  const { children, childrenUnchangedMs } = message.job ?? {};
+  if (children !== undefined && childrenUnchangedMs !== undefined)
+    return { reason: "children", text: describeChildren(children, childrenUnchangedMs) };
   if (state === "delayed") {
     const error = lastAttempt?.failure ? `; last error: ${lastAttempt.failure}` : "";
     const retry = lastAttempt === undefined ? "" : ` before its next attempt${error}`;
@@ -194,6 +199,21 @@ function diagnose(facts: ExplanationFacts): Diagnosis {
   if (ownerOfManagedQueue(queue) === undefined) return diagnosis;
   // The reason still tells a program that receives from the managed queue when it will get the message.
   return { ...diagnosis, text: describeDeadLetter(message, queue) };
+}
+
+function describeChildren(children: HotChildCounts, unchangedMs: number): string {
+  const { total, done, failed, pending, failedIndexes } = children;
+  const counts = `${formatCount(done)} of ${formatCount(total)} done, ${formatCount(failed)} failed, ${formatCount(pending)} pending`;
+  const since = unchangedMs < 60_000 ? "" : `, unchanged for ${formatDuration(unchangedMs)}`;
+  const text = `waiting for its children: ${counts}${since}`;
+  if (failed === 0) return text;
+  const shown = failedIndexes.slice(0, FAILED_INDEXES_SHOWN);
+  const more = failed > shown.length ? ` and ${formatCount(failed - shown.length)} more` : "";
+  const advice =
+    pending === 0
+      ? "; redrive the failed children, or reschedule it and accept incomplete work"
+      : "";
+  return `${text}; failed ${failed === 1 ? "index" : "indexes"} ${shown.join(", ")}${more}${advice}`;
 }
 
 function describeLease(

@@ -32,6 +32,7 @@ import {
 } from "../calls/message-finder.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
 import type { QueueLocation } from "../calls/queue-directory.ts";
+import { withPending } from "../fan-in/child-counts.ts";
 import type {
   Explanation,
   InspectApi,
@@ -349,6 +350,7 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
 
   #jobDetails(group: GroupId, job: JobView): JobDetails {
     const { priority, slot, expiresAt, attempts, progress, keepsResult } = job;
+    const { children, childrenChangedAt: changedAt } = job;
     return {
       priority,
       slot: slot === "" ? undefined : slot,
@@ -356,6 +358,11 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
       attempts,
       progress: progress === "" ? undefined : progress,
       keepsResult,
+      ...(children !== undefined && { children: withPending(children) }),
+      ...(changedAt !== undefined && {
+        childrenUnchangedMs: Math.max(0, (this.#clusterNow(group) ?? 0) - changedAt),
+      }),
+      ...(job.hasPlace === true && { hasParent: true }),
     };
   }
 

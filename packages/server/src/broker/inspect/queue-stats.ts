@@ -148,9 +148,17 @@ function withoutPartitions({
 /** Adds up the messages and the traffic of the queues that are not managed. The rest of `total` are dead letters. */
 export function ownerTotalOf(owners: readonly QueueStats[], total: QueueStats): QueueStats {
   const sum = totalOf(owners);
-  const { workers, failedPerSecond, expired, lastExpiredAtMs } = total;
+  const { workers, failedPerSecond, expired, lastExpiredAtMs, stalledParents } = total;
   const deadLetters = sizeOf(total) - sizeOf(sum);
-  return { ...sum, workers, failedPerSecond, expired, lastExpiredAtMs, deadLetters };
+  return {
+    ...sum,
+    workers,
+    failedPerSecond,
+    expired,
+    lastExpiredAtMs,
+    deadLetters,
+    ...(stalledParents !== undefined && { stalledParents }),
+  };
 }
 
 /** Counts the workers of each partitioned queue. A worker visits many partitions, but waits at only one of them. */
@@ -218,6 +226,7 @@ export function totalOf(all: readonly QueueStats[]): QueueStats {
     (last, stats) => Math.max(last, stats.lastExpiredAtMs ?? 0),
     0,
   );
+  const stalledParents = sum((stats) => stats.stalledParents ?? 0);
   return {
     queue: "",
     available: sum(({ available }) => available),
@@ -234,6 +243,7 @@ export function totalOf(all: readonly QueueStats[]): QueueStats {
     expired: sum(({ expired }) => expired),
     lastExpiredAtMs: lastExpiredAtMs === 0 ? undefined : lastExpiredAtMs,
     isPaused: false,
+    ...(stalledParents > 0 && { stalledParents }),
   };
 }
 
@@ -296,7 +306,7 @@ function toPage(deps: QueueStatsDeps, group: GroupId, result: StatsResult): Grou
   const statsOf = (
     seen: StatsResult["total"],
     expired: Expired | undefined,
-    activity: Pick<QueueActivity, "failed" | "workers"> | undefined,
+    activity: Pick<QueueActivity, "failed" | "workers" | "stalledParents"> | undefined,
   ): Omit<QueueStats, "queue"> => ({
     available: seen.available,
     inFlight: seen.inFlight,
@@ -312,6 +322,7 @@ function toPage(deps: QueueStatsDeps, group: GroupId, result: StatsResult): Grou
     expired: expired?.count ?? 0,
     lastExpiredAtMs: expired?.count === 0 ? undefined : expired?.lastAtMs,
     isPaused: false,
+    ...(activity?.stalledParents ? { stalledParents: activity.stalledParents } : {}),
   });
   const rowOf = (seen: QueueStatsRow & { readonly parent?: QueueId }): QueueStats => ({
     queue: seen.name,

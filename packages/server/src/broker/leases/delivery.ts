@@ -25,6 +25,7 @@ import {
 import { type Granted, isFreshGrant, responseBytesOf } from "@kqueuey/replica";
 import type { Delivery, PackedMessages, ReceivedMessage } from "../broker.ts";
 import type { Receipts } from "../calls/receipts.ts";
+import { withPending } from "../fan-in/child-counts.ts";
 import { RecordColumns } from "./record-columns.ts";
 
 /** A worker takes a shorter lease for an unusable visibility timeout, and requests short leases from then on. */
@@ -168,8 +169,8 @@ function indexesFrom(column: Uint8Array | undefined, least: number): Uint32Array
 
 /**
  * Returns the columnar form of a grant. Returns undefined for a retry, if a message is missing, is a dead letter
- * or has an envelope or a batch cap, if a sender wants a result, or if a record has a field that the form lacks.
- * Attributes, trace headers and different senders need `withMetadata`.
+ * or has an envelope or a batch cap, if one is a parent or a child, if a sender wants a result, or if a record has a
+ * field that the form lacks. Attributes, trace headers and different senders need `withMetadata`.
  */
 function packMessages(
   { grant, records, checked }: Granted,
@@ -180,6 +181,7 @@ function packMessages(
   if (count === 0 || grant.replayed || grant.envelopes !== undefined) return undefined;
   if (grant.sourceQueues?.some((source) => source !== 0) === true) return undefined;
   if (grant.keepsResult !== undefined || grant.batchCaps !== undefined) return undefined;
+  if (grant.children !== undefined || grant.hasPlace !== undefined) return undefined;
   // The packed form carries only the first fencing token, so the tokens must be consecutive.
   if (grant.failures !== undefined || count !== grant.grantCount) return undefined;
   const columns = new RecordColumns(count);
@@ -266,6 +268,7 @@ function readMessages(granted: Granted, context: DeliveryContext): ReceivedMessa
     const source = valueAt(grant.sourceQueues, i);
     const [originQueue, originSequence] = originOf(grant, i);
     const id = messageId(context.secret, originQueue, originSequence);
+    const children = grant.children?.[i];
     messages.push({
       messageId: id,
       receiptHandle: handles[i] ?? "",
@@ -290,6 +293,8 @@ function readMessages(granted: Granted, context: DeliveryContext): ReceivedMessa
       ...(grant.keepsResult?.[i] ? { keepsResult: true } : {}),
       ...(grant.keepsResult?.[i] === RESULT_DEMAND.optional && { isResultOptional: true }),
       ...(grant.batchCaps?.[i] ? { batchCap: grant.batchCaps[i] } : {}),
+      ...(children !== undefined && { children: withPending(children) }),
+      ...(grant.hasPlace?.[i] === 1 && { hasParent: true }),
     });
   }
   return messages;

@@ -18,6 +18,7 @@ import {
 } from "../calls/message-finder.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
 import { deduplicationRequestId } from "../calls/request-ids.ts";
+import { childKeyShownAs } from "../fan-in/child-keys.ts";
 
 /** The number of messages after which a search gives up. */
 const SEARCHED_MAX = 10_000;
@@ -48,8 +49,11 @@ export async function findIdOfKey(
         unindexed: ALL_MESSAGES,
       }))
     : await lookUp(calls, call, key);
+  const childKey = isFifoQueueName(call.queue) ? undefined : childKeyShownAs(key);
   const found =
-    (await chooseRemembered(calls, call, lookups)) ?? (await search(calls, call, key, lookups));
+    (await chooseRemembered(calls, call, lookups)) ??
+    (childKey === undefined ? undefined : await findRemembered(calls, call, childKey)) ??
+    (await search(calls, call, key, lookups));
   return found && idOf(calls, found);
 }
 

@@ -10,6 +10,7 @@
 import { ByteWriter } from "@kqueuey/base";
 import {
   describeOutOfRange,
+  errorWithReason,
   KQueueyError,
   RELAXED_LIMITS,
   whyUnsupported,
@@ -51,6 +52,7 @@ interface MessageChange {
   readonly action: "cancel" | "reschedule" | "retry";
   readonly target: CancelTarget;
   readonly delayMs?: number;
+  readonly acceptsIncomplete?: boolean | undefined;
   readonly checkAccess?: QueueAccessCheck | undefined;
 }
 
@@ -86,9 +88,14 @@ export class MessageChanges {
   rescheduleMessage(
     context: CallContext,
     queue: string,
-    { target, delayMs }: Parameters<JobApi["rescheduleMessage"]>[2],
+    { target, delayMs, acceptsIncomplete }: Parameters<JobApi["rescheduleMessage"]>[2],
   ): Promise<ChangeOutcome> {
-    return this.#change(context, queue, { action: "reschedule", target, delayMs });
+    return this.#change(context, queue, {
+      action: "reschedule",
+      target,
+      delayMs,
+      acceptsIncomplete,
+    });
   }
 
   retryMessage(
@@ -148,7 +155,10 @@ export class MessageChanges {
       const { sequence, job, originQueue, originSequence } = found.message;
       const mayBeReplaced = (job?.slot ?? "") !== "";
       const origin = mayBeReplaced ? { queue: originQueue, sequence: originSequence } : undefined;
-      const result = await this.#propose(call, found.where, sequence, origin);
+      const result = await this.#propose(call, found.where, sequence, {
+        origin,
+        isParent: job?.children !== undefined,
+      });
       if (result !== "gone") return outcomeOf(call, result);
       if (lookups === LOOKUPS_MAX) return "moving";
       found = await this.#find(call, id);
@@ -228,7 +238,7 @@ export class MessageChanges {
     call: ChangeCall,
     holder: Holder,
     message: number | string,
-    origin?: { readonly queue: number; readonly sequence: number },
+    { origin, isParent = false }: Known = {},
   ): Promise<JobResult> {
     const { context, queue, change, sent } = call;
     const { group, queueId } = holder;
@@ -243,6 +253,8 @@ export class MessageChanges {
       delayMs,
       retainsFromDue: action === "reschedule" || undefined,
       includesRunning: change.target.includesRunning,
+      // The flag needs feature level 10, which a cluster with a parent has.
+      acceptsIncomplete: (isParent && change.acceptsIncomplete) || undefined,
     });
     sent.set(queueId, (sent.get(queueId) ?? 0) + 1);
     const reply = await this.#calls.callMessages(context, group, {
@@ -263,6 +275,7 @@ export class MessageChanges {
       "slot" in target
         ? [target.slot]
         : ["key" in target ? target : target.messageId, queueId, sent.get(queueId) ?? 0];
+    if (change.acceptsIncomplete === true) which.push("incomplete");
     const name = target.includesRunning ? "cancel running" : action;
     return this.#calls.ids.make(context, JSON.stringify([name, delayMs, ...which]), queue);
   }
@@ -273,6 +286,13 @@ interface Located extends Pick<FoundMessage, "where"> {
   readonly message: Omit<MessageView, "entry" | "offset">;
   /** Set if the message is in the dead-letter queue of the queue that the call names. */
   readonly deadLetterQueue: QueueId | undefined;
+}
+
+/** What a lookup has learned about the message of a command. */
+interface Known {
+  /** Set if a later message of its slot may take its sequence number. */
+  readonly origin?: { readonly queue: number; readonly sequence: number } | undefined;
+  readonly isParent?: boolean;
 }
 
 const OUTCOMES: Partial<Record<JobResult, ChangeOutcome>> = {
@@ -290,6 +310,11 @@ function outcomeOf({ queue, change }: ChangeCall, result: JobResult): ChangeOutc
   if (outcome !== undefined) return outcome;
   if (result === "source-gone") throw sourceGoneError();
   if (result === "slot-conflict") throw rejectionError(result, queue);
+  if (result === "waits-for-children") {
+    const text =
+      "the message is waiting for its children: redrive the failed ones, or reschedule it and accept incomplete work";
+    throw errorWithReason("children-incomplete", text);
+  }
   if (result !== "too-late") throw unexpectedResult(result);
   // Only the repeat of a call from before a migration can have this result.
   const text = `a delay of ${change.delayMs} ms would end after the message's retention period in queue ${queue}: reschedule it in a new call`;

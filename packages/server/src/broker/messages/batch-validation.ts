@@ -52,6 +52,6 @@ export function withoutInvalidOptions(
 
 function jobErrorOf(message: NewMessage, { fifo }: QueueAttributes): KQueueyError | undefined {
   return hasJobOptions(message)
-    ? validateJobOptions(message, { isFifo: fifo !== undefined })
+    ? (message.refusal ?? validateJobOptions(message, { isFifo: fifo !== undefined }))
     : undefined;
 }

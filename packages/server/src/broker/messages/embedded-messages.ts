@@ -5,7 +5,7 @@ import type { JobMessage, QueueAttributes } from "@kqueuey/queue";
 import type { NewMessage } from "../broker.ts";
 import { validateBatch } from "./batch-validation.ts";
 import { fifoMessage, groupedMessage } from "./fifo-messages.ts";
-import { storedOptionsOf } from "./job-options.ts";
+import { withJobOptions } from "./job-options.ts";
 import { recordOf } from "./message-records.ts";
 
 /** Validates a message against its queue. Unlike in a send, a FIFO message needs no deduplication id. */
@@ -24,8 +24,12 @@ export function toJobMessage(
   sentAtMs: WallTimeMs,
   sender: string,
 ): JobMessage {
-  const keyed = message.deduplicationId === undefined ? groupedMessage : fifoMessage;
-  return Object.assign(keyed(recordOf(message, sentAtMs, sender)), storedOptionsOf(message));
+  const { deduplicationId: key } = message;
+  const record = recordOf(message, sentAtMs, sender);
+  return withJobOptions(
+    key === undefined ? groupedMessage(record) : fifoMessage(record, key),
+    message,
+  );
 }
 
 /** Converts the message of a stored schedule. */

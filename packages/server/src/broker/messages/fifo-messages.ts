@@ -47,12 +47,15 @@ export function withUniqueKeys(
   return messages.map((message, at) => ({ deduplicationId: `${call}-${at}`, ...message }));
 }
 
-/** Adds the group key and the deduplication key. The default deduplication id is the hex SHA-256 of the body. */
-export function fifoMessage(message: SendMessage): FifoMessage {
+/**
+ * Adds the group key and the deduplication key. The default deduplication id is the hex SHA-256 of the body. `key` is
+ * hashed in place of the id, from which it differs for a child.
+ */
+export function fifoMessage(message: SendMessage, key?: string): FifoMessage {
   const deduplicationId = message.deduplicationId ?? hash("sha256", message.body, "hex");
   return {
     groupKey: keyOf(message.groupId ?? ""),
-    deduplicationKey: keyOf(deduplicationId),
+    deduplicationKey: keyOf(key ?? deduplicationId),
     ...message,
     deduplicationId,
   };

@@ -6,6 +6,7 @@ import {
   KQueueyError,
   type QueueKind,
   TEXT_ID_FORM,
+  usesFanIn,
   whyUnsupported,
 } from "@kqueuey/contract";
 import {
@@ -20,6 +21,7 @@ import type { JobOptions, Priority } from "../job-types.ts";
 /** Returns whether a message has a job option with a value other than its default. */
 export function hasJobOptions({ job }: NewMessage): boolean {
   if (job === undefined) return false;
+  if (usesFanIn(job)) return true;
   const { priority = "", ttlMs = 0, maxDelayMs, keepResultMs = 0 } = job;
   const slot = slotOf(job);
   const isNormal = priority === "" || priority === "normal";
@@ -58,7 +60,7 @@ export function storedOptionsOf(
 ): StoredOptions & Pick<JobMessage, "retainsFromDue"> {
   const job = message?.job ?? {};
   const priority = priorityOf(job);
-  return {
+  const options = {
     priority: priority === "normal" ? undefined : priority,
     ttlMs: job.ttlMs === 0 ? undefined : job.ttlMs,
     slot: slotOf(job) || undefined,
@@ -66,7 +68,20 @@ export function storedOptionsOf(
     maxDelayMs: job.maxDelayMs,
     keepResultMs: job.keepResultMs === 0 ? undefined : job.keepResultMs,
     retainsFromDue: message?.retainsFromDue === true || undefined,
-  };
+  } as const;
+  if (!usesFanIn(job)) return options;
+  const allowFailures = job.allowFailures || undefined;
+  const inheritsParent = job.inheritsParent || undefined;
+  return { children: job.children, allowFailures, inheritsParent, ...options };
+}
+
+/**
+ * Adds the job options and the place of a message to its record. The place is not among the stored options, because
+ * those are part of the request id, and a later attempt of the call may find that the parent has ended.
+ */
+export function withJobOptions(record: JobMessage, message: NewMessage): JobMessage {
+  const job = Object.assign(record, storedOptionsOf(message));
+  return message.place === undefined ? job : Object.assign(job, { place: message.place });
 }
 
 function priorityOf({ priority }: JobOptions): Priority {

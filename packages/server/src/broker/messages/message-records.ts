@@ -1,10 +1,11 @@
 /** Builds the stored record of a message, and the send command for a batch of messages. */
-import { ByteWriter, type Crc32, type WallTimeMs } from "@kqueuey/base";
+import { ByteWriter, type Crc32, must, type WallTimeMs } from "@kqueuey/base";
 import type { QueueId, RequestId, SendMessage } from "@kqueuey/queue";
 import { encodeSend, encodeSendFifo, encodeSendGrouped, encodeSendJobs } from "@kqueuey/queue";
 import type { NewMessage } from "../broker.ts";
+import { visibleKey } from "../fan-in/child-keys.ts";
 import { fifoMessage, groupedMessage } from "./fifo-messages.ts";
-import { hasJobOptions, storedOptionsOf } from "./job-options.ts";
+import { hasJobOptions, withJobOptions } from "./job-options.ts";
 
 /** A placeholder for APIs that do not compute an MD5 at send time. The digest is then computed on demand. */
 const NO_MD5 = new Uint8Array(16);
@@ -29,10 +30,11 @@ export function sendCommandOf(
   const records = messages.map((message) => recordOf(message, sentAtMs, sender));
   const writer = new ByteWriter(64 + sizeOf(records));
   if (messages.some((each) => hasJobOptions(each) || (each.retainsFromDue === true && !isFifo))) {
-    const keyed = isFifo ? fifoMessage : groupedMessage;
-    const jobs = records.map((record, at) =>
-      Object.assign(keyed(record), storedOptionsOf(messages[at]), { owner }),
-    );
+    const jobs = records.map((record, at) => {
+      const message = must(messages[at], "a message for each record");
+      const keyed = isFifo ? fifoMessage(record, message.deduplicationId) : groupedMessage(record);
+      return Object.assign(withJobOptions(keyed, message), { owner });
+    });
     encodeSendJobs(writer, { requestId, queueId, isFifo, messages: jobs }, crc32);
   } else if (isFifo) {
     const grouped = records.map((message) => fifoMessage(message));
@@ -54,7 +56,7 @@ export function recordOf(message: NewMessage, sentAtMs: WallTimeMs, sender: stri
     sender,
     traceHeader: message.traceHeader,
     groupId: message.groupId,
-    deduplicationId: message.deduplicationId,
+    deduplicationId: visibleKey(message.deduplicationId),
     attributes: message.attributes,
     body: message.body,
     delayMs: message.delayMs,

@@ -146,6 +146,8 @@ function obstacleOf(
   leftMs: number | undefined,
 ): ExportedMessage["obstacle"] {
   if (state === "in-flight") return "in_flight";
+  if (job?.children !== undefined) return "parent";
+  if (job?.hasPlace === true) return "child";
   if (job?.waitsForSlot === true) return "slot";
   return leftMs !== undefined && leftMs <= 0 ? "expired" : undefined;
 }

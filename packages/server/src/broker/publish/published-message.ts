@@ -5,6 +5,7 @@ import {
   errorWithReason,
   KQueueyError,
   RELAXED_LIMITS,
+  usesFanIn,
 } from "@kqueuey/contract";
 import { type BodyRecord, measureEnvelope } from "@kqueuey/queue";
 import { hasJobOptions, hasSlot, validateJobOptions } from "../messages/job-options.ts";
@@ -79,6 +80,8 @@ function unsupportedOption(message: PublishedMessage, isFifo: boolean): string |
   const { delayMs, job } = message;
   if (hasSlot(message) || job?.maxDelayMs !== undefined || (job?.keepResultMs ?? 0) !== 0)
     return "a published message cannot have a slot or a result: send it to a queue instead";
+  if (usesFanIn(job))
+    return "a published message cannot be a parent or a child, because it may have any number of copies: send it to a queue instead";
   if (isFifo && (delayMs !== undefined || hasJobOptions(message)))
     return "a message for a FIFO topic cannot have a delay, priority or time to live: use a standard topic";
   if (isFifo && message.groupId === undefined)

@@ -14,6 +14,7 @@ import { withChildSignal } from "../call-signal.ts";
 import { callEngine, queueNotFound, unexpectedReply } from "../calls/engine-call.ts";
 import { findMessage, parseMessageId, type QueueCall } from "../calls/message-finder.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
+import { withPending } from "../fan-in/child-counts.ts";
 import type { JobResult, ResultQuery } from "../job-api.ts";
 import { senderOf } from "../messages/ownership.ts";
 import { findIdOfSlot } from "./slot-lookup.ts";
@@ -91,15 +92,23 @@ async function lookUp(
   query: ResultQuery,
   message: Sought,
 ): Promise<JobResult> {
-  const reply = await callEngine(calls.engine, call.location.group, {
-    kind: "result",
-    queueId: call.location.queueId,
-    id: message.id,
-    waitMs: query.waitMs,
-    caller: call.context.signal,
-  });
+  const result = await readResultView(calls, call, message.id, query.waitMs);
+  return toJobResult(calls, call, query, { result, ...message });
+}
+
+/** Asks the leader for the status of one message, which may be in any partition of the queue. */
+export async function readResultView(
+  { engine }: QueueCalls,
+  { context, queue, location }: QueueCall,
+  id: Uint8Array,
+  waitMs = 0,
+): Promise<ResultView> {
+  const { group, queueId } = location;
+  const request = { kind: "result", queueId, id, waitMs, caller: context.signal } as const;
+  const reply = await callEngine(engine, group, request);
   if (reply.kind !== "result") throw unexpectedReply(reply);
-  return toJobResult(calls, call, query, { result: reply.result, ...message });
+  if (reply.result === undefined) throw queueNotFound(queue);
+  return reply.result;
 }
 
 async function toJobResult(
@@ -110,7 +119,7 @@ async function toJobResult(
 ): Promise<JobResult> {
   const { context, queue, location } = call;
   if (result === undefined) throw queueNotFound(queue);
-  const { status, value, progress, failure, owner, keepsResult } = result;
+  const { status, value, progress, failure, owner, keepsResult, children } = result;
   // The message may be in a partition that this node does not know yet.
   if (mayHaveReturned(result) && location.partitions === undefined)
     await calls.confirmPartitions(context, queue, location);
@@ -131,6 +140,7 @@ async function toJobResult(
     result: value.length === 0 ? undefined : value,
     progress: progress === "" ? undefined : progress,
     failure: failure === "" ? undefined : failure,
+    ...(children !== undefined && { children: withPending(children) }),
   };
 }
 

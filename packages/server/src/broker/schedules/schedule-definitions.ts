@@ -5,6 +5,7 @@ import {
   JOB_LIMITS,
   KQueueyError,
   SCHEDULE_NAME_FORM,
+  usesFanIn,
 } from "@kqueuey/contract";
 import { nodeCalendar } from "../../host/calendar.ts";
 import { DEFAULT_TIME_ZONE } from "../../host/cron/time-zone.ts";
@@ -51,6 +52,10 @@ function checkMessage(message: NewMessage): void {
       "the message of a schedule cannot have a deduplication id, because every run sends a new message: to keep runs from piling up, set overlap to skip",
     );
   }
+  if (usesFanIn(message.job))
+    throw invalid(
+      "the message of a schedule cannot be a parent or a child: let the handler of the scheduled job send them",
+    );
   const { max } = JOB_LIMITS.scheduleAttributes;
   if (attributes.length > max) {
     throw invalid(

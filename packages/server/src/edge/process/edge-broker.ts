@@ -1,10 +1,11 @@
 /**
  * The broker of an edge. Message calls run here, with the same code as in the node, and only their engine requests
  * cross the pipe. All other calls are passed to the node's broker. So are sends to a queue in group 0, whose retries
- * are recognised from state that only a replica has. The node authorizes every call.
+ * are recognised from state that only a replica has, and sends of parents and children, which read and
+ * authorize other queues. The node authorizes every call.
  */
 
-import { KQueueyError } from "@kqueuey/contract";
+import { KQueueyError, usesFanIn } from "@kqueuey/contract";
 import { storedTopicName } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { effectiveLeases, type LeaseEntry } from "../../auth/limits/effective-leases.ts";
@@ -81,7 +82,8 @@ function messageCalls(deps: EdgeBrokerDeps, node: NodeBroker): Pick<Broker, Mess
   return {
     send: (context, queue, messages) =>
       loaded(queue, () => {
-        if (!isInDataGroup(queue)) return node.send(context, [queue, messages]);
+        if (!isInDataGroup(queue) || messages.some(({ job }) => usesFanIn(job)))
+          return node.send(context, [queue, messages]);
         const call = { method: "send", queue, bytes: messageBytes(messages) } as const;
         return local.run(context, call, (own) => sender.send(own, queue, messages));
       }),

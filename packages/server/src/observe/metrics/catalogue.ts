@@ -149,6 +149,11 @@ export const METRICS = {
     help: "Number of schedules, occupied slots and stored results in the queue; absent if 0 (reported by the queue's leader only).",
     labels: ["queue", "partition", "kind"],
   },
+  kqueuey_queue_stalled_parents: {
+    type: "gauge",
+    help: "Number of waiting parents whose counts of children have not changed for a day; absent if 0 (reported by the queue's leader only).",
+    labels: ["queue", "partition"],
+  },
   kqueuey_queue_failed_messages: {
     type: "gauge",
     help: "Number of messages in the queue for which a consumer has reported a failure (reported by the queue's leader only).",

@@ -47,6 +47,18 @@ test("failures, job events and job counts are exported", async () => {
   ]);
 });
 
+test("a stalled parent is exported even if other queues are larger", async () => {
+  const bench = new JobBench({ nodes: 1 });
+  for (const queue of ["large", "parents"]) await bench.create(queue);
+  await bench.sendEach("large", numbered("m", 3));
+  await bench.sendOne("parents", "parent", { job: { children: 1 } });
+  expect(await scrape(bench, /stalled_parents/, 1)).toEqual([]);
+  bench.cluster.advance(25 * 3_600_000);
+  expect(await scrape(bench, /stalled_parents/, 1)).toEqual([
+    'kqueuey_queue_stalled_parents{queue="parents"} 1',
+  ]);
+});
+
 test("the end of a time to live is a job event, and is not reported as a loss to retention", async () => {
   const bench = new JobBench({ nodes: 1 });
   await bench.create("q");

@@ -94,6 +94,7 @@ export async function addLedQueueMetrics(
   const loads: QueueStats[] = [];
   const groupOf = new Map<QueueId, LedGroup>();
   const paused = new Set<QueueId>();
+  const stalled = new Map<QueueStats, number>();
   for (const replica of led) {
     const { machine } = replica;
     const found = replica === catalogue ? own : await readLoads(machine);
@@ -103,12 +104,18 @@ export async function addLedQueueMetrics(
       if (replica !== catalogue && !isCurrent(load)) return;
       loads.push(load);
       groupOf.set(load.id, group);
+      // A waiting parent counts as a delayed message.
+      const parents = load.delayed === 0 ? 0 : (machine.jobs.counts(load.id)?.stalledParents ?? 0);
+      if (parents > 0) stalled.set(load, parents);
       if (!engine.paused.has(load.id) && !machine.isPaused(load.id)) return;
       paused.add(load.id);
       exposition.add("kqueuey_queue_paused", 1, labelsOf(load, remote));
     });
   }
   addTotals(exposition, loads);
+  // One stalled parent must raise its alert even if many other queues are larger.
+  for (const load of busiest([...stalled.keys()], selection.queuesMax))
+    exposition.add("kqueuey_queue_stalled_parents", stalled.get(load) ?? 0, labelsOf(load, remote));
   const deadLetterQueues = new Set([
     ...own.map(({ deadLetterQueue }) => deadLetterQueue),
     ...remote.queues.values(),

@@ -421,7 +421,7 @@ export type GetResultResponse = Message<"kqueuey.v1.GetResultResponse"> & {
   messageId?: string | undefined;
 
   /**
-   * Set for a parent while it is `waiting` or `running`.
+   * Set for a parent. The counts no longer change once the parent has been released.
    */
   children?: ChildCounts | undefined;
 };
@@ -767,7 +767,7 @@ export type ExportedMessage = Message<"kqueuey.v1.ExportedMessage"> & {
 
   /**
    * Why the message must not be moved now: it is `in_flight`, it waits for the running message of its `slot`, it will
-   * have `expired` when it is due, or its body is `lost`.
+   * have `expired` when it is due, its body is `lost`, or it is a `parent` or a `child`.
    */
   obstacle?: string | undefined;
 

@@ -1,6 +1,6 @@
 /** The SQS ReceiveMessage action. */
 import { encodeUtf8 } from "@kqueuey/base";
-import { KQueueyError } from "@kqueuey/contract";
+import { FAN_IN_RECEIVE_ATTRIBUTES as FAN_IN, KQueueyError } from "@kqueuey/contract";
 import type { Delivery, ReceivedMessage, ReceiveOptions } from "../../../broker/broker.ts";
 import { type Members, optionalInteger, optionalString } from "../../aws/input.ts";
 import { replaceForbidden } from "../../aws/xml.ts";
@@ -170,5 +170,13 @@ function writeSystemAttributes(
   );
   add("kqueuey.fencingToken", message.fencingToken);
   add("kqueuey.lastError", message.lastFailure && replaceForbidden(message.lastFailure));
+  if (message.hasParent) add(FAN_IN.hasParent, "true");
+  const { children } = message;
+  if (children === undefined) return written;
+  add(FAN_IN.total, children.total);
+  add(FAN_IN.done, children.done);
+  add(FAN_IN.failed, children.failed);
+  add(FAN_IN.pending, children.pending);
+  if (children.failed > 0) add(FAN_IN.failedIndexes, children.failedIndexes.join(","));
   return written;
 }

@@ -3,7 +3,6 @@
  * meaning. A name that is evidently meant as an option is refused, so that the option is not silently dropped. Any
  * other name with that prefix is an ordinary attribute, because applications may already use it.
  */
-import { decodeUtf8 } from "@kqueuey/base";
 import { JOB_LIMITS, parseReceiptHandle, type Range } from "@kqueuey/contract";
 import type { MessageAttribute } from "../../../broker/broker.ts";
 import type { JobOptions } from "../../../broker/job-types.ts";
@@ -12,9 +11,9 @@ import { isJsonRecord } from "../../../http/json.ts";
 import type { AwsError } from "../../aws/aws-error.ts";
 import type { Members } from "../../aws/input.ts";
 import { invalidParameter } from "../errors.ts";
-import { isBinary } from "../protocol/message-digest.ts";
 import { queueNameIn } from "../queue-url.ts";
-import { DEDUPLICATION_ATTRIBUTE } from "./system-attributes.ts";
+import { parseTextAttribute } from "./message-attributes.ts";
+import { DEDUPLICATION_ATTRIBUTE, FAN_IN_ATTRIBUTES } from "./system-attributes.ts";
 
 /** A delivery that a send acknowledges in the same step. */
 export interface CompletedDelivery {
@@ -59,10 +58,8 @@ const SECOND = 1_000;
 export function readJobRequest(attributes: readonly MessageAttribute[]): JobRequest | undefined {
   if (!attributes.some(({ name }) => PREFIX.test(name))) return undefined;
   for (const { name } of attributes) checkName(name);
-  const read = <T>(name: string, parse: (text: string, name: string) => T): T | undefined => {
-    const attribute = attributes.find((each) => each.name === name);
-    return attribute && parse(textOf(attribute), name);
-  };
+  const read = <T>(name: string, parse: (text: string, name: string) => T): T | undefined =>
+    parseTextAttribute(attributes, name, parse);
   const job = {
     priority: read(PRIORITY, parsePriority),
     ttlMs: read(TTL, secondsWithin(JOB_LIMITS.ttlMs)),
@@ -85,7 +82,10 @@ export function readJobRequest(attributes: readonly MessageAttribute[]): JobRequ
 }
 
 function checkName(name: string): void {
-  const spelling = PREFIX.test(name) ? SPELLINGS.get(stemOf(name)) : undefined;
+  if (!PREFIX.test(name)) return;
+  const spelling = FAN_IN_ATTRIBUTES.includes(name)
+    ? `${name} in MessageSystemAttributes`
+    : SPELLINGS.get(stemOf(name));
   if (spelling === undefined || spelling === name) return;
   throw invalidParameter(
     "MessageAttributes",
@@ -100,11 +100,6 @@ function stemOf(name: string): string {
     .replace(PREFIX, "")
     .toLowerCase()
     .replace(/[_-]|(ms|seconds)$/g, "");
-}
-
-function textOf({ name, type, value }: MessageAttribute): string {
-  if (isBinary(type)) throw invalidParameter(name, type, "The type must be String or Number.");
-  return decodeUtf8(value) ?? "";
 }
 
 function parsePriority(text: string): string {

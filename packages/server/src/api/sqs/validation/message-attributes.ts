@@ -7,6 +7,7 @@ import { AwsError } from "../../aws/aws-error.ts";
 import { decodeBase64, encodeBase64 } from "../../aws/base64.ts";
 import { ALLOWED_CHARACTERS, hasAllowedCharacters } from "../../aws/characters.ts";
 import { hasItems, type Members, optionalString, structureMap } from "../../aws/input.ts";
+import { invalidParameter } from "../errors.ts";
 import { isBinary } from "../protocol/message-digest.ts";
 
 const ATTRIBUTES_MAX = 10;
@@ -113,6 +114,19 @@ function readText(name: string, type: string, input: Members): Uint8Array {
     throw invalid(`Can't cast the value of message (user) attribute '${name}' to a number.`);
   }
   return encodeUtf8(text);
+}
+
+/** Parses the value of the attribute `name`, if there is one. Throws InvalidParameterValue if it is binary. */
+export function parseTextAttribute<T>(
+  attributes: readonly MessageAttribute[],
+  name: string,
+  parse: (text: string, name: string) => T,
+): T | undefined {
+  const attribute = attributes.find((each) => each.name === name);
+  if (attribute === undefined) return undefined;
+  const { type, value } = attribute;
+  if (isBinary(type)) throw invalidParameter(name, type, "The type must be String or Number.");
+  return parse(decodeUtf8(value) ?? "", name);
 }
 
 /** The bytes that attributes add to a message's size: the name, type and value of each. */

@@ -77,11 +77,13 @@ export function readOutgoingMessage(call: SqsCall, input: Members, queue: string
   const keyed = withDeduplicationId(grouped, system.deduplicationId);
   const traced = traceHeader === undefined ? keyed : { traceHeader, ...keyed };
   const request = attributes.length === 0 ? undefined : readJobRequest(attributes);
+  const message =
+    request === undefined
+      ? traced
+      : { ...traced, attributes: request.attributes, job: request.job };
+  const { fanIn } = system;
   return {
-    message:
-      request === undefined
-        ? traced
-        : { ...traced, attributes: request.attributes, job: request.job },
+    message: fanIn === undefined ? message : { ...message, job: { ...request?.job, ...fanIn } },
     completes: request?.completes,
     bytes: body.length + attributesBytes(attributes),
     digests: writeDigests(call, bodyDigest, { attributes, system: system.all }),

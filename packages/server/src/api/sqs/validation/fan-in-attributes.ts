@@ -1,0 +1,43 @@
+/**
+ * Reads the options of parents, children and heirs from system attributes. A node of release 1.3.0 refuses those,
+ * whereas it would store an ordinary attribute and deliver the parent at once.
+ */
+import { FAN_IN_SEND_ATTRIBUTES, JOB_LIMITS, usesFanIn } from "@kqueuey/contract";
+import type { MessageAttribute } from "../../../broker/broker.ts";
+import type { JobOptions } from "../../../broker/job-types.ts";
+import { invalidParameter } from "../errors.ts";
+import { queueNameIn } from "../queue-url.ts";
+import { parseTextAttribute } from "./message-attributes.ts";
+
+/** Returns undefined if no option is set. The broker checks how the options are combined. */
+export function readFanInOptions(attributes: readonly MessageAttribute[]): JobOptions | undefined {
+  const { children, allowFailures, parent, inheritsParent } = FAN_IN_SEND_ATTRIBUTES;
+  const job = {
+    children: parseTextAttribute(attributes, children, parseChildren),
+    allowFailures: parseTextAttribute(attributes, allowFailures, parseBoolean),
+    parent: parseTextAttribute(attributes, parent, parseParent),
+    inheritsParent: parseTextAttribute(attributes, inheritsParent, parseBoolean),
+  };
+  return usesFanIn(job) ? job : undefined;
+}
+
+function parseChildren(text: string, name: string): number {
+  const { min, max } = JOB_LIMITS.children;
+  if (/^\d{1,10}$/.test(text) && Number(text) <= max) return Number(text);
+  throw invalidParameter(name, text, `It must be a whole number from ${min} to ${max}.`);
+}
+
+function parseBoolean(text: string, name: string): boolean {
+  if (text === "true" || text === "false") return text === "true";
+  throw invalidParameter(name, text, "It must be true or false.");
+}
+
+function parseParent(text: string, name: string): JobOptions["parent"] {
+  const [source = "", id = "", index = "", more] = text.split(" ", 4);
+  const queue = queueNameIn(source);
+  if (queue !== undefined && /^\d{1,10}$/.test(index) && more === undefined)
+    return { queue, id, index: Number(index) };
+  const reason =
+    "It must be the name or URL of the parent's queue, the parent's message id and the child's index, separated by spaces.";
+  throw invalidParameter(name, text, reason);
+}
