@@ -2,9 +2,12 @@
 
 import { ByteWriter, clusterTime, encodeUtf8, groupId, wallTime } from "@kqueuey/base";
 import type { JobRelease, MessageChange } from "../src/format/commands/job-commands.ts";
+import { BLOCK_BYTES, markPlace, type PlaceState } from "../src/format/fan-in/place-block.ts";
 import { LEVEL_MAX } from "../src/format/limits.ts";
 import type { ScheduleChange, Tick } from "../src/format/schedules/schedule-commands.ts";
 import {
+  BLOCK_PLACES,
+  type ChildReport,
   EntryBuilder,
   encodeChangeMessage,
   encodeChangeSchedule,
@@ -14,6 +17,7 @@ import {
   encodePutSchedule,
   encodeReleaseJobs,
   encodeRemoveMessages,
+  encodeReportChildren,
   encodeSendJobs,
   fencingToken,
   type JobMessage,
@@ -21,6 +25,7 @@ import {
   type Limit,
   messageId,
   messageIdBytes,
+  type ParentAddress,
   type QueueAttributeChanges,
   queueId,
   type Removal,
@@ -183,6 +188,24 @@ export function encodeJobCommand(command: JobCommand): Uint8Array {
       encodeFireSchedule(writer, { ...command, ...to, message: messageOf({}), nowMs: 1 }, sum32);
       break;
   }
+  return writer.take();
+}
+
+/** Encodes a `reportChildren` that gives these places of one parent the same state. */
+export function reportOf(
+  parent: ParentAddress,
+  state: PlaceState,
+  indexes: readonly number[],
+): Uint8Array {
+  const reports = new Map<number, ChildReport>();
+  for (const index of indexes) {
+    const number = Math.floor(index / BLOCK_PLACES);
+    const report = reports.get(number) ?? { parent, number, bits: new Uint8Array(BLOCK_BYTES) };
+    markPlace(report.bits, index, state);
+    reports.set(number, report);
+  }
+  const writer = new ByteWriter();
+  encodeReportChildren(writer, [...reports.values()]);
   return writer.take();
 }
 

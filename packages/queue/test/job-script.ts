@@ -3,16 +3,26 @@
  * starts at 1s, and times are written as in script.ts.
  *
  *     set [retry=INITIAL] [group-in-flight=] [per-second=] · wait TIME · depth
- *     send [slot=] [priority=] [group=] [ttl=] [keep=] · receive
+ *     send [slot=] [priority=] [group=] [ttl=] [keep=] [children=] [parent=SEQUENCE index=] · receive
  *     fail SEQUENCE/TOKEN [hold=] · complete SEQUENCE/TOKEN [result=] [then=QUEUE]
- *     cancel SEQUENCE · result SEQUENCE
+ *     cancel SEQUENCE · result SEQUENCE · reschedule SEQUENCE [incomplete=yes]
+ *     report    copies the endings of children to their parents, as the leader does
  */
 
-import { must } from "@kqueuey/base";
+import { groupId, must } from "@kqueuey/base";
 import type { ScriptCommand } from "@kqueuey/base/testing";
 import { PRIORITIES } from "../src/format/messages/message-options.ts";
 import type { JobAttributes } from "../src/format/queues/job-attributes.ts";
+import {
+  encodeClearReports,
+  encodeReportChildren,
+  type Place,
+  queueId,
+  sequence,
+} from "../src/index.ts";
 import type { TestLease } from "./commands.ts";
+import { entryOf } from "./driver.ts";
+import { encoded } from "./group-commands.ts";
 import type { JobCommand } from "./job-driver.ts";
 import { atOnce, JobDriver, perSecond } from "./job-driver.ts";
 import { parseMs, readLeases, show } from "./script.ts";
@@ -44,8 +54,21 @@ export class JobScript {
         return `available=${available} in-flight=${inFlight} delayed=${delayed}`;
       }
       case "result": {
-        const { status, value } = must(driver.result(Number(words[0])), "queue 1");
-        return `${status} ${String.fromCharCode(...value)}`.trim();
+        const { status, value, children } = must(driver.result(Number(words[0])), "queue 1");
+        const counts = children === undefined ? "" : JSON.stringify(children);
+        return `${status} ${String.fromCharCode(...value)}${counts}`.trim();
+      }
+      case "report": {
+        const reports = driver.machine.unreported.reportsFor(groupId(0));
+        const [outcome] = [encodeReportChildren, encodeClearReports].flatMap((encode) =>
+          driver.apply(
+            entryOf(
+              encoded((writer) => encode(writer, reports)),
+              driver.timeMs,
+            ),
+          ),
+        );
+        return show(must(outcome, "the outcome of a report"));
       }
       default:
         return show(driver.job(readJobCommand(command, queue)));
@@ -74,6 +97,8 @@ function readJobCommand(command: ScriptCommand, queue: number): JobCommand {
         group: values.get("group"),
         ttlMs: durationOf(command, "ttl"),
         keepResultMs: durationOf(command, "keep"),
+        children: values.has("children") ? Number(values.get("children")) : undefined,
+        place: placeOf(command),
       };
       return { op: "sendJobs", queue, messages: [message] };
     }
@@ -87,9 +112,30 @@ function readJobCommand(command: ScriptCommand, queue: number): JobCommand {
     }
     case "cancel":
       return { op: "changeMessage", queue, action: name, message: Number(words[0]) };
+    case "reschedule": {
+      const acceptsIncomplete = values.has("incomplete") || undefined;
+      return {
+        op: "changeMessage",
+        queue,
+        action: name,
+        message: Number(words[0]),
+        acceptsIncomplete,
+      };
+    }
     default:
       throw new Error(`no such command: ${name}`);
   }
+}
+
+/** Parents are in queue 1. */
+function placeOf({ values }: ScriptCommand): Place | undefined {
+  if (!values.has("parent")) return undefined;
+  const parent = {
+    group: groupId(0),
+    queueId: queueId(1),
+    sequence: sequence(Number(values.get("parent"))),
+  };
+  return { index: Number(values.get("index")), ...parent };
 }
 
 function durationOf({ values }: ScriptCommand, name: string): number | undefined {

@@ -2,20 +2,11 @@
 
 import { groupId, must } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
-import { BLOCK_BYTES, markPlace, type PlaceState } from "../src/format/fan-in/place-block.ts";
-import {
-  BLOCK_PLACES,
-  type ChildCounts,
-  type ChildReport,
-  encodeReportChildren,
-  PLACE,
-  queueId,
-  sequence,
-} from "../src/index.ts";
+import { BLOCK_BYTES, type PlaceState } from "../src/format/fan-in/place-block.ts";
+import { type ChildCounts, PLACE, queueId, sequence } from "../src/index.ts";
 import { checkpoint, entryOf, type PlainOutcome, restored, type UnitStore } from "./driver.ts";
 import { HOUR } from "./fixtures.ts";
-import { encoded } from "./group-commands.ts";
-import { deadLettersTo, JobDriver } from "./job-driver.ts";
+import { deadLettersTo, JobDriver, reportOf } from "./job-driver.ts";
 
 const DAY = 24 * HOUR;
 const QUEUE = queueId(1);
@@ -29,14 +20,7 @@ class ParentDriver extends JobDriver {
 
   /** Reports places of the message 1, or of the parent at another address, in one command. */
   report(state: PlaceState, indexes: readonly number[], parent = FIRST): PlainOutcome {
-    const reports = new Map<number, ChildReport>();
-    for (const index of indexes) {
-      const number = Math.floor(index / BLOCK_PLACES);
-      const report = reports.get(number) ?? { parent, number, bits: new Uint8Array(BLOCK_BYTES) };
-      markPlace(report.bits, index, state);
-      reports.set(number, report);
-    }
-    const command = encoded((writer) => encodeReportChildren(writer, [...reports.values()]));
+    const command = reportOf(parent, state, indexes);
     return this.apply(entryOf(command, this.timeMs))[0] ?? {};
   }
 

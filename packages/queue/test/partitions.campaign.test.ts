@@ -6,12 +6,14 @@ import { encodeSyncQueue } from "../src/format/catalogue/sync-commands.ts";
 import type { Outcome } from "../src/format/commands/outcome.ts";
 import { commandVersion } from "../src/format/entries/command-spec.ts";
 import { EntryBuilder } from "../src/format/entries/entry.ts";
-import { queueId } from "../src/format/ids.ts";
+import { PLACE } from "../src/format/fan-in/place-block.ts";
+import { queueId, sequence } from "../src/format/ids.ts";
 import { LEVEL_MAX } from "../src/format/limits.ts";
 import { QueueMachine } from "../src/machine.ts";
 import { encodeCommand } from "./commands.ts";
 import { newMachine } from "./driver.ts";
 import { advancePartition, confirmSync, encoded, partitionQueue } from "./group-commands.ts";
+import { encodeJobCommand, reportOf } from "./job-driver.ts";
 
 const QUEUE = queueId(1);
 
@@ -166,6 +168,19 @@ test("a partition with messages from before level 4 is kept as if they had dedup
   const stageAt = (nowMs: number) =>
     groups.machine(0).partitions.drainStage(QUEUE, { nowMs, retryMs: 100_000, keyMs: 500_000 });
   expect([50_000, 200_000, 600_000].map(stageAt)).toEqual(["sealed", "quiet", "finished"]);
+});
+
+test("a waiting parent keeps its sealed partition, and is released there by its reports", () => {
+  const groups = new Groups();
+  groups.apply(0, encodeCommand({ op: "purge", queue: 1 }));
+  groups.apply(0, encodeJobCommand({ op: "sendJobs", queue: 1, messages: [{ children: 1 }] }));
+  groups.partition();
+  const windows = { nowMs: 1e11, retryMs: 1, keyMs: 1 };
+  expect(groups.machine(0).partitions.drainStage(QUEUE, windows)).toBe("quiet");
+  expect(groups.machine(0).describe(QUEUE)).toMatchObject({ isSealed: true, delayed: 1 });
+  const parent = { group: groupId(0), queueId: QUEUE, sequence: sequence(2) };
+  groups.apply(0, reportOf(parent, PLACE.done, [0]));
+  expect(groups.machine(0).available(QUEUE)).toBe(1);
 });
 
 test("the name of a deleted queue is free only when every partition is deleted", () => {

@@ -62,7 +62,7 @@ function applyReport(core: Core, report: ChildReport): boolean {
   };
   if (failed + recovered > 0)
     progress = { ...progress, failedIndexes: listFailed(parents, report, progress) };
-  core.chain.mix(STEP.job);
+  core.chain.mix(STEP.place);
   for (const number of [queueId, sequence, progress.done, progress.failed])
     core.chain.number(number);
   core.unmeasured?.add(queueId);
