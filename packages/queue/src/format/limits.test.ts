@@ -83,6 +83,8 @@ it("the limits equal those of every released version", () => {
     RESULTS_BYTES_MAX: 256 * MIB,
     FOLLOW_UPS_MAX: 100,
     OUTBOX_FOLLOW_UPS_MAX: 100_000,
+    CHILDREN_MAX: 100_000,
+    FAILED_INDEXES_MAX: 100,
     SCHEDULE_NAME_LENGTH_MAX: 80,
     SCHEDULE_BYTES_MAX: 80 * KIB,
     SCHEDULES_MAX: 100_000,

@@ -14,13 +14,14 @@ import {
   encodePlaceBlock,
   type PlaceBlock,
 } from "../../format/fan-in/place-block.ts";
-import { PARENT_STALLED_MS } from "../../format/limits.ts";
 import { type RecordChunk, RecordTable, type TableRecord } from "../units/record-table.ts";
 import type { UnitDeps } from "../units/units.ts";
 
 /** The content byte of the checkpoint units that hold received blocks. See queue-jobs.ts for the other tables. */
 export const RECEIVED_BLOCKS_CONTENT = 15;
 
+/** A waiting parent is reported as stalled once its places have not changed for this long. */
+const PARENT_STALLED_MS = 86_400_000;
 const MINUTE_MS = 60_000;
 
 /** A block of a waiting parent. At least one bit is set, and no place has both of its bits set. */
