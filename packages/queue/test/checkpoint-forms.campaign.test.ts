@@ -17,6 +17,7 @@ import {
   encodeReportRoom,
   type QueueAttributeChanges,
   queueId,
+  sequence,
 } from "../src/index.ts";
 import { parseTable } from "./command-forms.ts";
 import { keyOf } from "./commands.ts";
@@ -69,6 +70,7 @@ revival after a backoff         395    586239e1
 lease extended by a grace       424    016bc90b
 overtaken follow-up             579    f1889dc1
 outbox order in a slot          388    c63b9b8a
+children and an heir            514    f36c67ae
 `;
 
 const RAISE = { op: "raise", level: 6 } as const;
@@ -347,6 +349,15 @@ const STATES: Readonly<Record<string, () => Driver>> = {
     const messages = [2, 1].map((originSequence) => arriving(1, { originSequence, job }));
     driver.run([deliver(1, ...messages)]);
     expect(driver.depth()).toEqual([1, 0, 0]);
+    return driver;
+  },
+  "children and an heir"() {
+    const driver = withQueue({}, 10);
+    const parent = { group: groupId(3), queueId: queueId(9), sequence: sequence(4) };
+    driver.send(...[0, 1, 2].map((index) => ({ place: { index, ...parent } })));
+    for (const messages of [[], [{ target: 50, inheritsParent: true } as const]])
+      driver.job({ op: "complete", queue: 1, lease: driver.leaseOne(), messages });
+    expect(driver.machine.unreported.isEmpty).toBe(false);
     return driver;
   },
 };

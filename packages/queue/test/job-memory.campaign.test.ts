@@ -1,9 +1,9 @@
 /** Tests the estimates of job memory, and what a capped queue drops. */
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { ByteWriter } from "@kqueuey/base";
+import { ByteWriter, groupId } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { encodeLimitMemory, queueId } from "../src/index.ts";
+import { encodeLimitMemory, queueId, sequence } from "../src/index.ts";
 import { Driver, entryOf, resumed } from "./driver.ts";
 import { HOUR } from "./fixtures.ts";
 import {
@@ -46,6 +46,12 @@ function cap(driver: JobDriver, queue: number, isCapped = true): void {
 
 test("the estimate for messages in slots is close to the real heap", () => {
   const { heap, estimate } = measure((i) => ({ slot: `document-${i}`, ttlMs: HOUR }));
+  expect(heap).toBeLessThan(1.2 * estimate);
+});
+
+test("the estimate for children is close to the real heap", () => {
+  const parent = { group: groupId(1), queueId: queueId(2), sequence: sequence(3) };
+  const { heap, estimate } = measure((index) => ({ place: { index, ...parent } }));
   expect(heap).toBeLessThan(1.2 * estimate);
 });
 

@@ -11,7 +11,7 @@ import { type Completion, readComplete } from "../../format/commands/job-command
 import { SETTLED, type StoredMessage } from "../../format/commands/outcome.ts";
 import { queueId, sequence } from "../../format/ids.ts";
 import { OUTBOX_FOLLOW_UPS_MAX } from "../../format/limits.ts";
-import { PLAIN_JOB } from "../../format/messages/job-record.ts";
+import { jobFor, PLAIN_JOB } from "../../format/messages/job-record.ts";
 import { copyOptions } from "../../format/messages/message-options.ts";
 import { isKeyedFollowUp } from "../../format/transfers/keyed-follow-up.ts";
 import type { Core } from "../../state/core.ts";
@@ -160,7 +160,8 @@ function addToOutbox(core: Core, acknowledged: Located, message: FollowUp): Stor
   putOutbox(core, { page, position }, message.target, "follow-up");
   const followUp = { isFifo: message.isFifo, options: copyOptions(message.options) };
   const { place } = message.options;
-  attachJob(core, page, position, { ...PLAIN_JOB, followUp, ...(place && { place }) });
+  const job = (place && jobFor({ place })) ?? PLAIN_JOB;
+  attachJob(core, page, position, { ...job, followUp });
   jobsOf(core, queue).followUps += 1;
   recordFollowUp(queue, "forwarded", queue.id, page.firstSequence + position);
   return { queueId: queue.id, sequence: sequence(page.firstSequence + position) };

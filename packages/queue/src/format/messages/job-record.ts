@@ -124,6 +124,8 @@ export const PLAIN_JOB: Job = {
 };
 
 const UNIQUE_JOB: Job = { isUnique: true, ...PLAIN_JOB };
+/** A copy of this record needs no further properties, which V8 would be slow to add. A child is never unique. */
+const FAN_IN_JOB: Job = { place: undefined, children: undefined, ...PLAIN_JOB };
 const PRIORITY_ONLY: Readonly<Record<Priority, Job | undefined>> = {
   high: { ...PLAIN_JOB, priority: "high" },
   normal: undefined,
@@ -176,8 +178,8 @@ function baseOf(
   { isUnique, place }: Pick<JobOptions, "isUnique" | "place">,
   children: ChildProgress | undefined,
 ): Job {
-  const base = isUnique ? UNIQUE_JOB : PLAIN_JOB;
-  return place === undefined && children === undefined ? base : { place, children, ...base };
+  if (place !== undefined || children !== undefined) return { ...FAN_IN_JOB, place, children };
+  return isUnique ? UNIQUE_JOB : PLAIN_JOB;
 }
 
 /** Whether a record is that of a child or a parent. */

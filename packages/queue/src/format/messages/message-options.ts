@@ -222,13 +222,13 @@ export function decodeOptions(reader: ByteReader): MessageOptions {
   const isUnique = (priorityByte & IS_UNIQUE) !== 0;
   if (isUnique && options.slot === undefined) reader.fail();
   if ((keepResultMs === 0 && !isUnique) || keepResultMs > KEEP_RESULT_MS_MAX) reader.fail();
-  const timed = transitMs === undefined ? options : { transitMs, ...options };
-  let marked = isUnique ? { isUnique, ...timed } : timed;
   if (fanIn !== undefined) {
     if (isUnique || priorityByte >= HAS_ORDER) reader.fail();
     if (fanIn.children !== undefined && (options.slot !== undefined || delayMs > 0)) reader.fail();
-    marked = { ...fanIn, ...marked };
+    Object.assign(options, fanIn);
   }
+  const timed = transitMs === undefined ? options : { transitMs, ...options };
+  const marked = isUnique ? { isUnique, ...timed } : timed;
   if ((priorityByte & FROM_OUTBOX) !== 0) {
     if (priorityByte >= HAS_ORDER || transitMs !== undefined) reader.fail();
     return { outboxOrder: decodeSendOrder(reader), transitMs: reader.u48(), ...marked };

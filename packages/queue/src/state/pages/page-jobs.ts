@@ -21,7 +21,7 @@ const BYTES = {
   sent: 60,
   attempt: 110,
   followUp: 600,
-  place: 72,
+  place: 100,
   children: 130,
   failedIndex: 8,
 } as const;
