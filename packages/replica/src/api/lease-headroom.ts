@@ -1,11 +1,12 @@
 /**
  * Reserves room above the engine's limits for the commands that end or renew leases. If a flood of sends could get them
- * throttled, leases would expire and their jobs would be repeated.
+ * throttled, leases would expire and their jobs would be repeated. The reports of children have the same room, so that
+ * such a flood does not keep parents waiting.
  */
 import { COMMAND } from "@kqueuey/queue";
 import type { EngineRequest } from "./engine-request.ts";
 
-const RECEIPT_COMMANDS: ReadonlySet<number | undefined> = new Set([
+const URGENT_COMMANDS: ReadonlySet<number | undefined> = new Set([
   COMMAND.tombstone,
   COMMAND.tombstoneRanges,
   COMMAND.tombstoneEarlier,
@@ -15,6 +16,7 @@ const RECEIPT_COMMANDS: ReadonlySet<number | undefined> = new Set([
   COMMAND.releaseJobs,
   COMMAND.fail,
   COMMAND.undelivered,
+  COMMAND.reportChildren,
 ]);
 
 /** Returns the factor by which a request may exceed the limits on the calls and bytes in flight. */
@@ -23,5 +25,5 @@ export function headroomOf(request: EngineRequest): number {
   const kind = request.command[0];
   // Completions can be large and can wait for their targets, so they leave half of the room to the other commands.
   if (kind === COMMAND.complete) return 1 + 1 / 16;
-  return RECEIPT_COMMANDS.has(kind) ? 1 + 1 / 8 : 1;
+  return URGENT_COMMANDS.has(kind) ? 1 + 1 / 8 : 1;
 }

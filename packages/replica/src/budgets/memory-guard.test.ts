@@ -2,17 +2,22 @@
 import { ByteWriter, wallTime } from "@kqueuey/base";
 import {
   commandSpec,
+  encodeClearReports,
   encodePublish,
+  encodeReportChildren,
   encodeSendJobs,
+  LEVEL_MAX,
   NO_REQUEST_ID,
   queueId,
+  sequence,
   storedTopicName,
 } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import { memoryMonitorDefaults } from "../../test/default-deps.ts";
 import { GROUP, QUEUE } from "../../test/engine-inputs.ts";
+import { jobOf, sendJobsOf } from "../../test/job-commands.ts";
 import { RestrictedQueues } from "../health/restricted-queues.ts";
-import { creationOf, ManualLog } from "../testing/manual-log.ts";
+import { creationOf, encoded, ManualLog } from "../testing/manual-log.ts";
 import { MemoryGuard } from "./memory-guard.ts";
 import { MemoryMonitor } from "./memory-monitor.ts";
 
@@ -77,4 +82,19 @@ test("a queue that exceeds its share accepts a send only if all of its unique jo
   const check = (command: Uint8Array) => guard.check(commandSpec(command), QUEUE, command);
   expect(check(sendTo("s"))).toBeUndefined();
   expect(check(sendTo("s", "t"))).toMatchObject({ code: "LIMIT_REACHED" });
+});
+
+test("a node without memory refuses new parents and children, but admits and clears reports", () => {
+  const log = new ManualLog(GROUP, LEVEL_MAX);
+  const parent = { group: GROUP, queueId: QUEUE, sequence: sequence(1) };
+  const parentSend = sendJobsOf(QUEUE, jobOf("parent", { children: 2 }));
+  log.write(creationOf(QUEUE, "q"), parentSend);
+  const guard = guardOverBudget(log);
+  const childSend = sendJobsOf(QUEUE, jobOf("child", { place: { index: 0, ...parent } }));
+  for (const send of [parentSend, childSend])
+    expect(guard.check(commandSpec(send), QUEUE, send)).toMatchObject({ code: "LIMIT_REACHED" });
+  for (const encode of [encodeReportChildren, encodeClearReports]) {
+    const command = encoded(encode, [{ parent, number: 0, bits: Uint8Array.of(2) }]);
+    expect(guard.check(commandSpec(command), 0, command)).toBeUndefined();
+  }
 });

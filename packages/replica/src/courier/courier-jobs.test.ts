@@ -1,10 +1,19 @@
 /** Tests how the courier delivers follow-up messages and single retries, and how it treats full queues. */
-import { must } from "@kqueuey/base";
-import { encodeChangeMessage, NO_REQUEST_ID, queueId } from "@kqueuey/queue";
+import { groupId, must } from "@kqueuey/base";
+import {
+  asKeyHash,
+  encodeChangeMessage,
+  LEVEL_MAX,
+  NO_REQUEST_ID,
+  PLACE,
+  placeState,
+  queueId,
+  sequence,
+} from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
 import { CourierHarness } from "../../test/courier-harness.ts";
 import { completeOf, fifoJobOf, jobOf } from "../../test/job-commands.ts";
-import { encoded } from "../testing/manual-log.ts";
+import { encoded, raiseOf } from "../testing/manual-log.ts";
 
 /** Acknowledges a new message of `source` with follow-up messages, which the harness identifies by their sizes. */
 function followUp(
@@ -47,6 +56,27 @@ describe("the courier with job control", () => {
     harness.group(1).elect(false);
     harness.settle();
     expect([harness.contents(source), harness.contents(target)]).toEqual([[], [30, 10, 20]]);
+  });
+
+  test.each([
+    ["without a key", undefined],
+    ["with a key", asKeyHash(new Uint8Array(16))],
+  ])("a child %s that is discarded from an outbox fails its place", (_, deduplicationKey) => {
+    const harness = new CourierHarness();
+    const [source, target] = [harness.create(1), harness.create(2)];
+    harness.refreshCatalogue();
+    const home = harness.homeOf(source);
+    home.append(raiseOf(LEVEL_MAX), harness.nowMs);
+    harness.send(source);
+    const grant = harness.execute({ op: "receive", queue: source, limit: 1 });
+    if (grant?.kind !== "granted") throw new Error("expected a grant");
+    const place = { group: groupId(3), queueId: queueId(9), sequence: sequence(1), index: 0 };
+    const child = { target, isFifo: false, ...jobOf("x".repeat(7), { place, deduplicationKey }) };
+    harness.lost.set(7, "discarded");
+    home.append(completeOf(grant, "", [child]), harness.nowMs);
+    harness.settle();
+    const { bits } = must(home.machine.unreported.reportsFor(place.group)[0], "a report");
+    expect([placeState(bits, 0), harness.contents(source)]).toEqual([PLACE.failed, []]);
   });
 
   test("a shipment whose settlement is pending is not delivered again after the next ship was refused", () => {

@@ -20,6 +20,7 @@ import {
   encodeRecall,
   encodeSettleShipment,
   encodeShip,
+  isKeyedFollowUp,
   PARTITIONED,
   SHIPMENT_ITEMS_MAX,
   SHIPMENT_MESSAGES_MAX,
@@ -353,6 +354,7 @@ export class Courier implements LeaderTask {
     const options = { turn: number, statusOf, copiesMax: SHIPMENT_ITEMS_MAX - fromQueues };
     const settling = this.#targets.settlingCopies(group);
     const copies = ofTopics && this.#subscriptions.plan(group, ofTopics, options, settling);
+    this.#recall("target-gone", discarded.filter(isKeyedChild));
     this.#recall("discarded", [...discarded, ...(copies?.discarded ?? [])]);
     const count = fromQueues + (copies?.count ?? 0);
     if (count === 0) return;
@@ -520,6 +522,14 @@ export class Courier implements LeaderTask {
       }),
     );
   }
+}
+
+/**
+ * A keyed follow-up message is also recalled as discarded after it has been sent, so that reason cannot fail its place.
+ * A child whose body is lost must therefore be recalled as undeliverable.
+ */
+function isKeyedChild({ envelope: { job } }: OutboxMessage): boolean {
+  return job?.place !== undefined && isKeyedFollowUp(job.followUp);
 }
 
 function countOf(shipment: Shipment): number {

@@ -8,8 +8,11 @@ import {
   extractMessages,
   fencingToken,
   type GrantedOutcome,
+  LEVEL_MAX,
   messageId,
   NO_REQUEST_ID,
+  PLACE,
+  placeState,
   queueId,
   readBodyRecord,
   sequence,
@@ -17,6 +20,7 @@ import {
 } from "@kqueuey/queue";
 import { type BodyRef, LOST_BODY } from "@kqueuey/storage";
 import { beforeEach, describe, expect, test } from "vitest";
+import { jobOf, sendJobsOf } from "../../test/job-commands.ts";
 import type { PendingCommand } from "../proposals/proposals.ts";
 import { creationOf, encoded, ManualLog, sendOf } from "../testing/manual-log.ts";
 import { DiscardedMessages } from "./discarded-messages.ts";
@@ -40,7 +44,7 @@ const ENVELOPE = {
 
 /** A leader whose queue has four messages, some of whose bodies may be lost. */
 class Leader {
-  readonly log = new ManualLog();
+  readonly log = new ManualLog(groupId(0), LEVEL_MAX);
   lost: readonly BodyRef[] = [];
   /** The kinds of the proposed commands, in order. */
   readonly ended: string[] = [];
@@ -144,6 +148,21 @@ describe("LostBodies", () => {
       expect(leader.ended).toEqual([kind, kind]);
     },
   );
+
+  test("a discarded child fails its place, and the other children of its grant keep theirs", () => {
+    leader.log.receive(QUEUE, 4);
+    const parent = { group: groupId(2), queueId: queueId(9), sequence: sequence(1) };
+    const child = (index: number) => jobOf("child", { place: { index, ...parent } });
+    leader.log.write(sendJobsOf(QUEUE, child(0), jobOf("plain"), child(1)));
+    const grant = leader.log.receive(QUEUE, 3);
+    leader.lost = [refOf(grant, 0)];
+    const delivered = leader.bodies.withholdLost(grant, [LOST_BODY, BODY, BODY]);
+    expect(delivered.grant.hasPlace).toEqual(Uint8Array.of(0, 1));
+    leader.bodies.discard(leader.lost, () => undefined);
+    expect(leader.commit()).toEqual([6, 6]);
+    const { bits } = must(leader.log.machine.unreported.reportsFor(parent.group)[0], "a report");
+    expect([placeState(bits, 0), placeState(bits, 1)]).toEqual([PLACE.failed, PLACE.pending]);
+  });
 
   test("each copy of a lost shared body is listed with its own id", () => {
     const copyOf = (distance: number) => ({

@@ -48,11 +48,12 @@ export function isUndo(request: EngineRequest): boolean {
 }
 
 /**
- * Whether a request delivers a shipment. It is exempt from the limits on calls, because the calls that have reached a
- * limit may all be waiting for it. Each pair of groups has only one shipment in flight.
+ * Whether a request delivers a shipment or a report of children. It is exempt from the limits on calls, because the
+ * calls that have reached a limit may all be waiting for it. Each pair of groups has only one of each in flight.
  */
 export function isDelivery(request: EngineRequest): boolean {
-  return request.kind === "command" && request.command[0] === COMMAND.deliver;
+  const kind = request.kind === "command" ? request.command[0] : undefined;
+  return kind === COMMAND.deliver || kind === COMMAND.reportChildren;
 }
 
 /** Returns true if a reply is the result of an executed request rather than a failure or a redirect. */

@@ -62,9 +62,9 @@ export class TopicCluster extends ScriptedCluster {
   readonly topicId: QueueId;
   #requests = 0;
 
-  constructor(topic: QueueOptions = {}, config: Partial<NodeConfig> = {}) {
+  constructor(topic: QueueOptions = {}, config: Partial<NodeConfig> = {}, sleeps = false) {
     const defaults = { ...WITH_GROUPS, limits: LIMITS, store: { reserveBytes: 0 } };
-    super({ ...NO_LATENCY, config: () => ({ ...defaults, ...config }) });
+    super({ ...NO_LATENCY, sleeps, config: () => ({ ...defaults, ...config }) });
     this.until(() => this.nodes.every(({ engine }) => candidateGroups(engine).length === 3));
     const groups = candidateGroups(this.node.engine);
     this.home = must(
