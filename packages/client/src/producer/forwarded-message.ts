@@ -21,12 +21,14 @@ export function forwardedMessage(message: ReceivedMessage): BodyMessage {
   const { body, traceHeader, groupId, key, deduplicationId, delayMs, at } = message;
   const { priority, ttlMs, slot, replace, maxDelayMs, keepResultMs } = message;
   const { parent, inheritsParent } = message;
+  // A child is deduplicated by its place, so it cannot keep the key of the message from which it is made.
+  const isChild = inheritsParent === true || parent !== undefined;
   return {
     body,
     attributes: attributesWithTypes(message),
     traceHeader,
     groupId,
-    key: key ?? deduplicationId,
+    key: key ?? (isChild ? undefined : deduplicationId),
     delayMs,
     at,
     priority,
