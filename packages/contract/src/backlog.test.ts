@@ -6,6 +6,7 @@ import {
   diagnoseBacklog,
   rankBacklogs,
   scanBacklogs,
+  scanStalledParents,
 } from "./backlog.ts";
 
 function backlog(queue: string, changes: Partial<Backlog> = {}): Backlog {
@@ -87,3 +88,23 @@ test.each([
   expect(counts).toHaveLength(requests);
   expect(counts.reduce((sum, count) => sum + count)).toBe(old);
 });
+
+test.each([
+  [0, 0, 0],
+  [2, 1, 2],
+  [3, 1, 3],
+])(
+  "a scan for %i stalled parents finds %i queues with %i requests",
+  async (total, queues, requests) => {
+    const all = Array.from({ length: 100_000 }, (_, at) => ({
+      delayed: at < 2_500 ? 2 : 0,
+      stalledParents: at === 1_500 ? 2 : 0,
+    }));
+    const offsets: number[] = [];
+    const found = await scanStalledParents(total, async ({ offset, limit }) => {
+      offsets.push(offset);
+      return all.slice(offset, offset + limit);
+    });
+    expect([found.length, offsets.length]).toEqual([queues, requests]);
+  },
+);

@@ -109,3 +109,28 @@ export async function* scanBacklogs<T extends Backlog>(
     if (isLast) return;
   }
 }
+
+/**
+ * Returns the queues that have the cluster's `total` stalled parents. A waiting parent counts as delayed and has no
+ * age, so `scanBacklogs` can miss its queue.
+ */
+export async function scanStalledParents<
+  T extends { readonly delayed: number; readonly stalledParents?: number | undefined },
+>(
+  total: number,
+  listPage: (
+    request: Omit<BacklogPageRequest, "sort"> & { readonly sort: "delayed" },
+  ) => Promise<readonly T[]>,
+): Promise<T[]> {
+  const found: T[] = [];
+  for (let offset = 0, missing = total; missing > 0; offset += PAGE_QUEUES) {
+    const page = await listPage({ sort: "delayed", descending: true, offset, limit: PAGE_QUEUES });
+    for (const stats of page) {
+      if (!stats.stalledParents) continue;
+      found.push(stats);
+      missing -= stats.stalledParents;
+    }
+    if (page.length < PAGE_QUEUES || page.at(-1)?.delayed === 0) break;
+  }
+  return found;
+}

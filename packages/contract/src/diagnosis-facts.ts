@@ -25,6 +25,7 @@ export interface QueueDiagnosis {
     | "limited"
     | "blocked"
     | "retrying"
+    | "stalled_parents"
     | "too_few_groups"
     | "too_few_workers";
   readonly cause: string;

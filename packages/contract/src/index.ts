@@ -55,6 +55,7 @@ export {
   isOldBacklog,
   rankBacklogs,
   scanBacklogs,
+  scanStalledParents,
 } from "./backlog.ts";
 export {
   BATCH_KEY_WINDOW_MS,

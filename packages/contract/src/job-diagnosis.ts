@@ -107,6 +107,19 @@ export function checkExpiry(evidence: Evidence): Verdict {
   };
 }
 
+/** Reports parents whose children make no progress. A parent has no deadline, so nothing else ends its wait. */
+export function checkParents({ queue, stalledParents = 0 }: Evidence): Verdict {
+  if (stalledParents === 0) return undefined;
+  const subject =
+    stalledParents === 1 ? "1 parent has" : `${formatCount(stalledParents)} parents have`;
+  return {
+    kind: "stalled_parents",
+    cause: "a parent's children make no progress",
+    facts: `${subject} waited for a day without a change`,
+    next: `redrive the failed children, send the missing ones, or cancel the parent: kqueuey message peek ${queue} --state delayed`,
+  };
+}
+
 /** Reports a blocked FIFO group. */
 export function checkGroups(evidence: Evidence): Verdict {
   if (!isGroupBlocked(evidence, evidence, evidence.messages)) return undefined;

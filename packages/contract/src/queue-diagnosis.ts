@@ -27,6 +27,7 @@ import {
   checkExpiry,
   checkGroups,
   checkHungJob,
+  checkParents,
   isExpiring,
   mayRetryEndlessly,
 } from "./job-diagnosis.ts";
@@ -69,7 +70,7 @@ export function stateOfWorker(worker: DiagnosedWorkers["workers"][number]): stri
 /** Whether the queue can have a diagnosis at all, so that it is worthwhile to list its workers. */
 export function mayNeedDiagnosis(stats: DiagnosedStats): boolean {
   if (ownerOfManagedQueue(nameOf(stats)) !== undefined) return false;
-  if (isLosingJobs(stats)) return true;
+  if (isLosingJobs(stats) || (stats.stalledParents ?? 0) > 0) return true;
   if (stats.isPaused) return stats.available > 0;
   if ((stats.recentFailures ?? 0) >= CRASHES_MIN) return true;
   if (isExpiring(stats) || mayRetryEndlessly(stats)) return true;
@@ -125,6 +126,7 @@ function findCause(evidence: Evidence): Verdict {
     checkEndlessRetries(evidence) ??
     checkGroups(evidence) ??
     checkFailureRate(evidence) ??
+    checkParents(evidence) ??
     checkLimit(evidence) ??
     checkCapacity(evidence) ??
     checkHeldSlots(evidence, 1)

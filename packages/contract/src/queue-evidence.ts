@@ -14,6 +14,7 @@ export type DiagnosedStats = Omit<Backlog, "queue"> & {
   readonly recentExpiries?: number | undefined;
   readonly expired?: number | bigint | undefined;
   readonly lastExpiredAgoMs?: Milliseconds | undefined;
+  readonly stalledParents?: number | undefined;
   readonly maxMessages?: number | undefined;
   readonly isAuditQueue?: boolean | undefined;
   /** Set by a caller that knows the queue to be a named dead-letter queue. The statistics do not say so. */

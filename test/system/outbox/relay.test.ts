@@ -126,10 +126,11 @@ test("a unique job never replaces another, and a relay of 1.0.0 refuses its row"
   await untilCount(3);
   await postgres.query(`UPDATE kqueuey_outbox SET error = NULL;
     INSERT INTO kqueuey_outbox (queue, body, slot, attributes) VALUES
-    ('unique', 'quoted', 'a', '{"kqueuey.replace": "false"}'), ('unique', 'no slot', NULL, '{"kqueuey.replace": false}')`);
+    ('unique', 'quoted', 'a', '{"kqueuey.replace": "false"}'), ('unique', 'no slot', NULL, '{"kqueuey.replace": false}'),
+    ('unique', 'parent', NULL, '{"kqueuey.children": "2"}')`);
   startRelay();
   await untilCount(0, "kqueuey_outbox WHERE error IS NULL");
-  await untilCount(2);
+  await untilCount(3);
   expect(textsOf(await drain("unique"))).toEqual(["a1", "b1"]);
 });
 

@@ -63,6 +63,16 @@ test("a request has the binary body and encoded metadata, and the response has t
   expect(worker.output).not.toContain("hunter2");
 });
 
+test("the request for a parent has its counts as JSON", async () => {
+  const { queue, work } = await prepareWork(await cluster());
+  const app = await startApplication((_, response) => response.end());
+  await work(app.post);
+  await queue.call({ body: "parent", children: 0 });
+  expect(app.requests[0]?.head.headers["kqueuey-children"]).toBe(
+    '{"total":0,"done":0,"failed":0,"pending":0,"failedIndexes":[]}',
+  );
+});
+
 test("attributes that the server refuses fail their job, with a reason that names --batch", async () => {
   const { queue, work } = await prepareWork(await cluster());
   const app = await startApplication((_, response) => response.end());

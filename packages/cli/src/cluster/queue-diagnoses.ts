@@ -53,6 +53,7 @@ export async function diagnoseQueues(
 function urgencyOf(row: QueueRow): number {
   const { deletedPerSecond, inFlight, workers = 0, recentFailures = 0 } = row;
   if (isLosingJobs(row)) return 3;
+  if (row.stalledParents !== undefined) return 2;
   return deletedPerSecond > 0 ? 0 : 1 + Math.sign(inFlight + workers + recentFailures);
 }
 

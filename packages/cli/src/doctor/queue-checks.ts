@@ -12,6 +12,7 @@ import {
   rankBacklogs,
   rankQueues,
   scanBacklogs,
+  scanStalledParents,
 } from "@kqueuey/contract";
 import { deadLetterCommandOf, diagnoseQueues } from "../cluster/queue-diagnoses.ts";
 import { ignoreUnlessCancelled, sizeOf } from "../cluster/queue-stats.ts";
@@ -59,6 +60,11 @@ export async function checkQueues(client: ClusterClient, signal: AbortSignal): P
     const query = { sort: "failed", descending: true, signal } as const;
     const failing = await client.listQueueStats(query).catch(ignoreUnlessCancelled);
     for (const row of failing?.queues ?? []) rows.set(row.name, row);
+    const stalled = await scanStalledParents(
+      failing?.total.stalledParents ?? 0,
+      async (request) => (await client.listQueueStats({ ...request, signal })).queues,
+    );
+    for (const row of stalled) rows.set(row.name, row);
     const others = [...rows.values()].filter(({ name }) => examined.get(name) === undefined);
     const diagnosed = await diagnoseQueues(client, others, signal);
     found = found.filter(

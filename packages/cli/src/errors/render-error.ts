@@ -37,7 +37,10 @@ export function renderError(error: KQueueyError, nextStep?: string): string {
   const isSpecific =
     (error.details["place"] ?? error.details["tls"]) !== undefined ||
     hasReason(error, "group-stopped");
-  const step = isSpecific ? "" : (nextStep ?? NEXT_STEPS[error.code] ?? ERRORS[error.code].doc);
+  const usual = hasReason(error, "children-incomplete")
+    ? "To run it although its children are not all done, add --accept-incomplete."
+    : (NEXT_STEPS[error.code] ?? ERRORS[error.code].doc);
+  const step = isSpecific ? "" : (nextStep ?? usual);
   const next = step === "" ? "" : `\n  ${step}`;
   const { requestId } = error.details;
   const logHint =

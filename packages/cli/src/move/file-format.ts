@@ -52,6 +52,9 @@ export function movedMessageOf(
   place: Pick<MovedMessage, "label" | "key" | "order">,
 ): MovedMessage {
   const { message: parsed, dueAtMs } = line;
+  const { children, allowFailures, parent, inheritsParent } = parsed;
+  if ((children ?? parent) !== undefined || allowFailures === true || inheritsParent === true)
+    throw invalidMessage("a move cannot store a parent or a child: use kqueuey send --jsonl");
   const nowMs = Date.now();
   const times = timesOf(
     dueAtMs === undefined ? (parsed.delayMs ?? 0) : dueAtMs - nowMs,

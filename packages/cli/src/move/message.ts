@@ -25,6 +25,8 @@ export interface MovedMessage {
   readonly expiresAtMs: number | undefined;
   /** Set if the delay starts when the message is sent, so that it cannot pass in the source. */
   readonly hasRelativeDelay?: boolean;
+  /** Set for a message that must stay in its source, because no target can link it to its parent or its children. */
+  readonly fanInRole?: "parent" | "child" | undefined;
   readonly content: Content;
 }
 

@@ -198,6 +198,12 @@ export class Mover {
   }
 
   #checkMessages(messages: readonly MovedMessage[]): void {
+    const linked = messages.find(({ fanInRole }) => fanInRole !== undefined);
+    if (linked !== undefined) {
+      throw this.#refusal(
+        `${linked.label} is a ${linked.fanInRole}, and a move would separate a parent from its children: let them finish or cancel them, and repeat the move`,
+      );
+    }
     const unfit = findUnfit(messages, this.#target);
     if (unfit !== undefined) throw this.#refusal(`${unfit}. ${UNFIT_ADVICE}`);
   }

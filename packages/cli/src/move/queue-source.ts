@@ -207,6 +207,8 @@ export class QueueSource implements Source {
       pass.declined += 1;
       return false;
     }
+    // The mover refuses such a message. It would wait forever, because the queue is paused.
+    if (roleOf(obstacle) !== undefined) return true;
     const mustWait = obstacle !== undefined || (onlyDue && message.delayMs > 0);
     if (!mustWait && !pass.skippedGroups.has(message.groupId)) return true;
     pass.hasSkipped = true;
@@ -221,7 +223,7 @@ export class QueueSource implements Source {
 
   #convert(messages: readonly ExportedMessage[], readAtMs: number): MovedMessage[] {
     const { name, traits } = this.#queue;
-    return messages.map(({ id, handle, message, key, failure, order }) => {
+    return messages.map(({ id, handle, obstacle, message, key, failure, order }) => {
       const { delayMs, ttlMs, ...content } = message;
       return {
         label: `message ${id}`,
@@ -231,6 +233,7 @@ export class QueueSource implements Source {
         order: content.slot === undefined ? undefined : order,
         handle,
         isFifo: traits.isFifo,
+        fanInRole: roleOf(obstacle),
         content,
         ...timesOf(delayMs, ttlMs, readAtMs),
       };
@@ -240,6 +243,10 @@ export class QueueSource implements Source {
   async #isPaused(): Promise<boolean> {
     return (await this.#queue.client.describeQueue(this.#queue.name)).pausedAtMs !== undefined;
   }
+}
+
+function roleOf(obstacle: string | undefined): MovedMessage["fanInRole"] {
+  return obstacle === "parent" || obstacle === "child" ? obstacle : undefined;
 }
 
 function takenOverError(queue: string): KQueueyError {

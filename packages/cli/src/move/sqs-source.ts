@@ -9,9 +9,10 @@ import {
   ChangeMessageVisibilityBatchCommand,
   DeleteMessageBatchCommand,
   type Message,
+  type MessageSystemAttributeName,
   ReceiveMessageCommand,
 } from "@aws-sdk/client-sqs";
-import { KQueueyError, STRICT_LIMITS } from "@kqueuey/contract";
+import { FAN_IN_RECEIVE_ATTRIBUTES, KQueueyError, STRICT_LIMITS } from "@kqueuey/contract";
 import type { CliContext } from "../environment.ts";
 import { keyOf, type MovedMessage, sizeOf } from "./message.ts";
 import type { QueueTraits, ReadOptions, Remainder, SideDeps, Source } from "./sides.ts";
@@ -34,6 +35,11 @@ const READ_BYTES_MAX = 16 * 1_048_576;
 const CONCURRENT_RECEIVES_MAX = 20;
 const RECEIVE_MESSAGES_MAX = STRICT_LIMITS.receiveMessages.max;
 
+type SystemNames = MessageSystemAttributeName[];
+
+/** KQueuey leaves the attributes of parents and children out of "All". The SDK's type has only Amazon's names. */
+const WITH_OWN_ATTRIBUTES: SystemNames = ["All", "kqueuey.*" as MessageSystemAttributeName];
+
 /** Takes the messages of an SQS queue. */
 export class SqsSource implements Source {
   readonly identity: string;
@@ -43,6 +49,7 @@ export class SqsSource implements Source {
   readonly #visibilitySeconds: number;
   /** The messages that the move has in flight, by key. A message that arrives twice keeps its latest receipt. */
   readonly #held = new Map<string, MovedMessage>();
+  #systemNames: SystemNames | undefined;
   #renewalTimer: NodeJS.Timeout | undefined;
   #renewal: Promise<void> | undefined;
   /** The monotonic time since which every count has been 0 and no read has returned a message. */
@@ -137,7 +144,25 @@ export class SqsSource implements Source {
     }
   }
 
+  /** The first receive finds out whether the server accepts a request for KQueuey's own system attributes. */
   async #receive(count: number, waitSeconds: number): Promise<MovedMessage[]> {
+    if (this.#systemNames !== undefined)
+      return this.#receiveWith(this.#systemNames, count, waitSeconds);
+    let names = WITH_OWN_ATTRIBUTES;
+    const messages = await this.#receiveWith(names, count, waitSeconds).catch((error: unknown) => {
+      if (!KQueueyError.is(error) || error.code !== "INVALID_ARGUMENT") throw error;
+      names = ["All"];
+      return this.#receiveWith(names, count, waitSeconds);
+    });
+    this.#systemNames = names;
+    return messages;
+  }
+
+  async #receiveWith(
+    names: SystemNames,
+    count: number,
+    waitSeconds: number,
+  ): Promise<MovedMessage[]> {
     const { client, url } = this.#queue;
     const command = new ReceiveMessageCommand({
       QueueUrl: url,
@@ -145,7 +170,7 @@ export class SqsSource implements Source {
       VisibilityTimeout: this.#visibilitySeconds,
       WaitTimeSeconds: waitSeconds,
       MessageAttributeNames: ["All"],
-      MessageSystemAttributeNames: ["All"],
+      MessageSystemAttributeNames: names,
       // Some SQS-compatible servers know only this name of the parameter.
       AttributeNames: ["All"],
     });
@@ -201,6 +226,7 @@ export class SqsSource implements Source {
       isFifo: this.traits.isFifo,
       dueAtMs: undefined,
       expiresAtMs: undefined,
+      fanInRole: roleOf(system ?? {}),
       content: {
         body: Buffer.from(body),
         attributes: Object.fromEntries(attributes),
@@ -209,6 +235,12 @@ export class SqsSource implements Source {
       },
     };
   }
+}
+
+/** The URL may belong to a KQueuey cluster, where deleting a moved child would count it as done. */
+function roleOf(system: object): MovedMessage["fanInRole"] {
+  if (FAN_IN_RECEIVE_ATTRIBUTES.hasParent in system) return "child";
+  return FAN_IN_RECEIVE_ATTRIBUTES.total in system ? "parent" : undefined;
 }
 
 function bytesOf(messages: readonly MovedMessage[]): number {

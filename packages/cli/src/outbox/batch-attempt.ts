@@ -17,7 +17,7 @@ import {
   RELAXED_LIMITS,
 } from "@kqueuey/contract";
 import type { Batch, Settlement } from "./batch-store.ts";
-import { describeInvalidReplace, messageOf, type OutboxRow, ROW_BYTES_MAX } from "./outbox-row.ts";
+import { describeInvalidOption, messageOf, type OutboxRow, ROW_BYTES_MAX } from "./outbox-row.ts";
 
 /** The errors that the content of a batch causes, so that repeating it unchanged cannot succeed. */
 const CONTENT_ERRORS: readonly ErrorCode[] = [
@@ -104,7 +104,7 @@ function fetchErrorOf({ bytes, is_convertible }: OutboxRow): KQueueyError | unde
 }
 
 function optionErrorOf(row: OutboxRow): KQueueyError | undefined {
-  const problem = describeInvalidReplace(row);
+  const problem = describeInvalidOption(row);
   return problem === undefined ? undefined : new KQueueyError("INVALID_ARGUMENT", problem);
 }
 

@@ -1,6 +1,6 @@
 /** Reads a row of the outbox table as a message. The client and the cluster validate its values. */
 import type { AttributeValue, NewMessage } from "@kqueuey/client";
-import { RELAXED_LIMITS } from "@kqueuey/contract";
+import { FAN_IN_SEND_ATTRIBUTES, RELAXED_LIMITS } from "@kqueuey/contract";
 
 /** The content of a larger row is never fetched. The margin is for attributes, which are larger as JSON. */
 export const ROW_BYTES_MAX: number = 2 * RELAXED_LIMITS.maximumMessageBytes.max;
@@ -19,6 +19,7 @@ export const ROW_COLUMNS: string = `id, priority, ${ROW_BYTES} AS bytes,
  * value is a JSON boolean, which is not a valid attribute, so a relay that does not know it refuses the row.
  */
 const REPLACE = "kqueuey.replace";
+const FAN_IN_NAMES = Object.values(FAN_IN_SEND_ATTRIBUTES);
 
 /** A row as the driver returns it. */
 export interface OutboxRow {
@@ -46,8 +47,11 @@ function replaceOf({ attributes }: OutboxRow): unknown {
   return attributes?.[REPLACE];
 }
 
-/** Returns why the row's option `replace` is invalid, if it is. */
-export function describeInvalidReplace(row: OutboxRow): string | undefined {
+/** Returns why an option among the row's attributes is invalid, if one is. */
+export function describeInvalidOption(row: OutboxRow): string | undefined {
+  // As an ordinary attribute, such an option would be ignored, and a parent would run at once.
+  const fanIn = FAN_IN_NAMES.find((name) => row.attributes?.[name] !== undefined);
+  if (fanIn !== undefined) return `the outbox cannot send parents or children: remove ${fanIn}`;
   const replace = replaceOf(row);
   if (replace === undefined || (typeof replace === "boolean" && row.slot !== null))
     return undefined;

@@ -1,6 +1,7 @@
 /** Renders the job control settings and state of queues and messages. Features that are not in use are left out. */
 
 import type {
+  ChildCounts,
   FailedAttempt,
   JobCounts,
   JobDetails,
@@ -8,6 +9,7 @@ import type {
   QueueAttributes,
   RetryPolicy,
 } from "@kqueuey/client";
+import { describeChildCounts, describeFailedChildren } from "@kqueuey/client/shared";
 import { formatRateText, JOB_SCALARS, rateWithDefaults } from "@kqueuey/contract";
 import { formatShortDuration } from "./progress.ts";
 import { scalarPairs } from "./scalar-attributes.ts";
@@ -93,6 +95,11 @@ export function summarizeJob(job: JobDetails | undefined): string {
     failures === 0 ? undefined : `${failures} failed ${failures === 1 ? "attempt" : "attempts"}`,
     worker && `the last on ${worker}`,
     job.progress === undefined ? undefined : `progress: ${job.progress}`,
+    job.children && `children: ${describeChildCounts(job.children)}`,
+    job.childrenUnchangedMs === undefined
+      ? undefined
+      : `unchanged for ${formatShortDuration(job.childrenUnchangedMs)}`,
+    job.hasParent && "a child",
   ]);
 }
 
@@ -107,9 +114,29 @@ export function renderJobDetails(job: JobDetails | undefined): string {
       job.expiresInMs === undefined ? undefined : formatShortDuration(job.expiresInMs),
     ],
     ["progress", job.progress],
+    ...fanInPairs(job),
     ["result", job.keepsResult ? "will be kept" : undefined],
   ]);
   return `${pairs.length === 0 ? "" : `\n${renderPairs(pairs)}`}${renderAttempts(job.attempts)}`;
+}
+
+/** Returns the rows that describe a message as a parent or a child. */
+export function fanInPairs(job: JobDetails | undefined): readonly Pair[] {
+  const { children, childrenUnchangedMs: ms, hasParent } = job ?? {};
+  return definedPairs([
+    ...childPairs(children),
+    ["unchanged for", ms === undefined ? undefined : formatShortDuration(ms)],
+    ["parent", hasParent && "this message is a child"],
+  ]);
+}
+
+/** Returns the rows for the progress of a parent's children. */
+export function childPairs(children: ChildCounts | undefined): readonly Pair[] {
+  if (children === undefined) return [];
+  return definedPairs([
+    ["children", describeChildCounts(children)],
+    ["failed children", describeFailedChildren(children)],
+  ]);
 }
 
 function renderAttempts(attempts: readonly FailedAttempt[]): string {

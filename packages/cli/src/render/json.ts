@@ -37,6 +37,8 @@ export function messageToJson(message: Message): Record<string, unknown> {
       ? {}
       : { deadLetterSource: message.deadLetterSource }),
     ...(message.lastError === undefined ? {} : { lastError: message.lastError }),
+    ...(message.children === undefined ? {} : { children: message.children }),
+    ...(message.hasParent === true && { hasParent: true }),
   };
 }
 

@@ -32,6 +32,8 @@ export class SqsMock {
   /** The only path at which the server responds. */
   apiPath = "/";
   attributes: Record<string, string> = {};
+  /** Whether a request fails if it asks for KQueuey's own system attributes. */
+  refusesUnknownNames = false;
   /** The length of the queue `failed`, which does not exist if this is undefined. */
   deadLetters: number | undefined;
   /** The largest number of messages that have been in flight at one time. */
@@ -49,6 +51,10 @@ export class SqsMock {
       const action = String(request.headers["x-amz-target"]).replace("AmazonSQS.", "");
       void text(request).then(async (body) => {
         await mock.beforeCall(action);
+        if (mock.refusesUnknownNames && body.includes("kqueuey.*")) {
+          response.writeHead(400).end('{"__type":"com.amazonaws.sqs#InvalidAttributeName"}');
+          return;
+        }
         const result =
           request.url === mock.apiPath ? mock.#respond(action, JSON.parse(body)) : undefined;
         if (result === undefined) response.writeHead(404).end("<h1>Not found</h1>");

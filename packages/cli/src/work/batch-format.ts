@@ -52,6 +52,8 @@ function jobToJson(message: Message): object {
     groupId: message.groupId,
     lastError: message.lastError,
     traceHeader: message.traceHeader,
+    children: message.children,
+    hasParent: message.hasParent === true ? true : undefined,
   };
 }
 

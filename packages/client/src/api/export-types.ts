@@ -18,7 +18,7 @@ export interface ExportedMessage {
   readonly handle: string;
   /**
    * Why the message must not be moved now: it is `in_flight`, it waits for the running message of its `slot`, it will
-   * have `expired` when it is due, or its body is `lost`.
+   * have `expired` when it is due, or its body is `lost`. A `parent` or a `child` can never be moved.
    */
   readonly obstacle: string | undefined;
   /** Valid input for `send`. `delayMs` and `ttlMs` are the times that remain. */

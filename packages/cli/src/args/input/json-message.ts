@@ -1,5 +1,12 @@
 /** Parses a new message in JSON. The output of `kqueuey receive --json` is valid input. */
-import type { AttributeValue, JobOptions, NewMessage, Priority } from "@kqueuey/client";
+import type {
+  AttributeValue,
+  FanInOptions,
+  JobOptions,
+  NewMessage,
+  ParentRef,
+  Priority,
+} from "@kqueuey/client";
 import { errorMessage, isRecord, KQueueyError } from "@kqueuey/contract";
 import { memberSources } from "./json-source.ts";
 
@@ -21,10 +28,11 @@ const DELIVERY_FIELDS: ReadonlySet<string> = new Set([
   "deadLetterSource",
   "lastError",
   "keepsResult",
+  "hasParent",
 ]);
 const FIELDS =
   "body, bodyBase64, data, attributes, attributeTypes, delayMs, groupId, key, traceHeader, " +
-  "priority, ttlMs, slot, replace, maxDelayMs, keepResultMs";
+  "priority, ttlMs, slot, replace, maxDelayMs, keepResultMs, children, allowFailures, parent, inheritsParent";
 
 /** The priorities, from the highest to the lowest. */
 export const PRIORITIES: readonly Priority[] = ["high", "normal", "low"];
@@ -80,10 +88,11 @@ function keyOf(take: (name: string) => unknown): string | undefined {
 }
 
 /** Returns only the options that the line has, so that the others can take their defaults from the command line. */
-function jobOptionsOf(take: (name: string) => unknown): JobOptions {
+function jobOptionsOf(take: (name: string) => unknown): JobOptions & FanInOptions {
   const given = take("priority");
   const priority = PRIORITIES.find((each) => each === given);
   if (priority !== given) throw invalidMessage("priority must be high, normal or low");
+  const children = take("children");
   const options = {
     priority,
     ttlMs: numberOf("ttlMs", take("ttlMs")),
@@ -91,8 +100,24 @@ function jobOptionsOf(take: (name: string) => unknown): JobOptions {
     replace: booleanOf("replace", take("replace")),
     maxDelayMs: numberOf("maxDelayMs", take("maxDelayMs")),
     keepResultMs: numberOf("keepResultMs", take("keepResultMs")),
+    // `receive --json` prints the counts of a parent under this name, which do not apply to a new message.
+    children:
+      isRecord(children) && "total" in children ? undefined : numberOf("children", children),
+    allowFailures: booleanOf("allowFailures", take("allowFailures")),
+    parent: parentOf(take("parent")),
+    inheritsParent: booleanOf("inheritsParent", take("inheritsParent")),
   };
   return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined));
+}
+
+function parentOf(value: unknown): ParentRef | undefined {
+  if (value === undefined) return undefined;
+  if (isRecord(value) && Object.keys(value).length === 3) {
+    const { queue, id, index } = value;
+    if (typeof queue === "string" && typeof id === "string" && typeof index === "number")
+      return { queue, id, index };
+  }
+  throw invalidMessage('parent must be an object such as {"queue":"assemble","id":"…","index":0}');
 }
 
 /** Parses the fields of a message. `data` becomes the body as it is written, which keeps 64-bit integers exact. */

@@ -27,6 +27,7 @@ interface Options extends ClusterOptions {
   readonly key?: string;
   readonly delay?: number;
   readonly at?: Date;
+  readonly acceptIncomplete?: boolean;
 }
 
 type Outcome = CancelOutcome | RescheduleOutcome;
@@ -88,7 +89,8 @@ export function addMessageReschedule(parent: Command, context: CliContext): void
       new Option("--at <timestamp>", "the new time, such as 2030-01-31T09:00+01:00")
         .argParser(parseTime)
         .conflicts("delay"),
-    );
+    )
+    .option("--accept-incomplete", "release a parent although its children are not all done");
   addClusterOptions(command, [
     `kqueuey message reschedule orders ${EXAMPLE_ID} --delay 0`,
     "kqueuey message reschedule reminders --slot user-7 --delay 2h",
@@ -97,7 +99,9 @@ export function addMessageReschedule(parent: Command, context: CliContext): void
     const { signal } = context;
     await withClient(context, options, async (client) => {
       const target = await expandTarget(client, queue, given, signal);
-      const outcome = await client.queue(queue).reschedule(target, due, { signal });
+      const outcome = await client
+        .queue(queue)
+        .reschedule(target, due, { acceptIncomplete: options.acceptIncomplete, signal });
       report(context, options, { queue, target, outcome });
     });
   });

@@ -173,7 +173,8 @@ function renderPage({ messages, nextAfter, queue }: PeekedPage, options: Options
   return `${shown}${count} ${place}, none consumed\n\n${table}${more}`;
 }
 
-function stateText({ state, remainingMs, heldBy }: PeekedMessage, isDead: boolean): string {
+function stateText({ state, remainingMs, heldBy, job }: PeekedMessage, isDead: boolean): string {
+  if (job?.childrenUnchangedMs !== undefined) return "waiting for children";
   if (state === "ready") return isDead ? "dead" : "available";
   if (heldBy !== undefined)
     return `${describeHolder(heldBy)}, leased for ${formatShortDuration(remainingMs ?? 0)} more`;

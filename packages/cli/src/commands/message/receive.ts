@@ -10,6 +10,7 @@ import {
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { CommandExit, EXIT_CODE } from "../../errors/exit-code.ts";
+import { childPairs } from "../../render/jobs.ts";
 import { bodyText, messageToJson, renderJsonLine } from "../../render/json.ts";
 import { escapeControls, formatMessages, renderPairs } from "../../render/table.ts";
 
@@ -122,6 +123,7 @@ function optionalFields(message: Message): readonly (readonly [string, string])[
     ["  group", groupId],
     ["  sequence number", sequenceNumber],
     ["  key", deduplicationId],
+    ...childPairs(message.children).map(([name, value]) => [`  ${name}`, value] as const),
     // A message that a handler dead-lettered already shows the error among its attributes.
     ["  last error", lastError === attributes["DeadLetterReason"] ? undefined : lastError],
   ] as const;

@@ -14,6 +14,7 @@ import {
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { CommandExit, EXIT_CODE, type ExitCode } from "../../errors/exit-code.ts";
+import { childPairs } from "../../render/jobs.ts";
 import { renderJson } from "../../render/json.ts";
 import { escapeControls } from "../../render/table.ts";
 import { expandId } from "./short-ids.ts";
@@ -50,7 +51,7 @@ export function addMessageResult(parent: Command, context: CliContext): void {
     .summary("show or wait for the result of a message")
     .description(
       "Prints the result of a message that was sent with --keep-result. Without a result, it reports " +
-        `the status and exits with ${EXIT_CODE.empty} if the message is still waiting or running, and with ` +
+        `the status, with the progress of a parent's children, and exits with ${EXIT_CODE.empty} if the message is still waiting or running, and with ` +
         `${EXIT_CODE.refused} if it did not succeed.`,
     )
     .argument("<queue>", "the queue that the message was sent to")
@@ -80,13 +81,15 @@ export function addMessageResult(parent: Command, context: CliContext): void {
 
 /** Prints a result or the status of its message, and exits with the code of that status. */
 export function printResult(context: CliContext, options: ClusterOptions, result: JobResult): void {
-  const { messageId, status, text, body, progress, lastError } = result;
+  const { messageId, status, text, body, progress, lastError, children } = result;
   const isOmitted = status === "done" && lastError !== undefined;
   const [description, exitCode] = isOmitted ? OMITTED : STATUSES[status];
   const isBinary = text === undefined && body.length > 0;
   const resultBase64 = isBinary ? Buffer.from(body).toString("base64") : undefined;
   if (options.json === true) {
-    context.out(renderJson({ messageId, status, result: text, resultBase64, progress, lastError }));
+    context.out(
+      renderJson({ messageId, status, result: text, resultBase64, progress, lastError, children }),
+    );
   } else if (resultBase64 !== undefined) {
     context.err("the result is not UTF-8, so it is printed in Base64\n");
     context.out(`${resultBase64}\n`);
@@ -98,7 +101,10 @@ export function printResult(context: CliContext, options: ClusterOptions, result
   } else if (status === "unknown" && lastError !== undefined) {
     context.err(`${escapeControls(lastError)}\n`);
   } else {
-    context.err(`message ${messageId} ${description}\n`);
+    // A parent with failed children may be waiting for them or for a worker.
+    const state = status === "waiting" && children !== undefined ? "is still waiting" : description;
+    context.err(`message ${messageId} ${state}\n`);
+    for (const [name, value] of childPairs(children)) context.err(`${name}: ${value}\n`);
     if (progress !== undefined) context.err(`progress: ${escapeControls(progress)}\n`);
     if (lastError !== undefined) context.err(`last error: ${escapeControls(lastError)}\n`);
   }

@@ -11,12 +11,13 @@ import {
   withClient,
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
+import { addFanInOptions, type FanInFlags, fanInOptionsOf } from "./fan-in-options.ts";
 import { addInputOptions, type InputOptions, messageInputOf, readsLines } from "./message-input.ts";
 import { addMessageJobOptions, checkSlotOptions } from "./message-options.ts";
 import { parseResultWait, printResult } from "./result.ts";
 import { sendLines } from "./send-lines.ts";
 
-interface Options extends ClusterOptions, InputOptions {
+interface Options extends ClusterOptions, InputOptions, FanInFlags {
   readonly wait?: number;
 }
 
@@ -53,6 +54,7 @@ export function addSend(parent: Command, context: CliContext): void {
       "wait this long for the result and print it, as `message result` does",
       parseResultWait,
     );
+  addFanInOptions(command);
   addClusterOptions(command, [
     'kqueuey send orders "hello"',
     'kqueuey send orders.fifo "hello" --group customer-7 --key order-12',
@@ -61,6 +63,7 @@ export function addSend(parent: Command, context: CliContext): void {
     'kqueuey send reindex "user 7" --slot user-7 --delay 30s --max-delay 5m',
     'kqueuey send exports "user 7" --slot user-7 --no-replace',
     'kqueuey send reports "2030-01" --wait 1m',
+    'kqueuey send assemble "document 7" --key document-7 --children 300 --json',
     "seq 100000 | kqueuey send orders",
     "kqueuey send orders --jsonl < orders.jsonl",
   ]).action((queue: string, message: string | undefined, options: Options) =>
@@ -83,6 +86,7 @@ async function send(
       "--wait applies to a single message: give it as an argument or with --file",
     );
   }
+  const fanIn = fanInOptionsOf(context, options, readsLines(message, options));
   const keep = options.wait === undefined ? {} : { keepResult: KEEP_RESULT_MS };
   const input = await messageInputOf(context, "send", message, { ...keep, ...options });
   await withClient(context, options, (client) =>
@@ -93,7 +97,7 @@ async function send(
           options,
           sendBatch: (...batch) => client.queue(queue).sendBatch(...batch),
         })
-      : sendOne(context, client, { queue, options, ...input }),
+      : sendOne(context, client, { queue, options, message: { ...input.message, ...fanIn } }),
   );
 }
 

@@ -11,7 +11,7 @@ import {
   withClient,
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
-import { definedPairs, type Pair } from "../../render/jobs.ts";
+import { definedPairs, fanInPairs, type Pair } from "../../render/jobs.ts";
 import { escapeControls, formatCount, renderPairs } from "../../render/table.ts";
 import { bodyPreview, messageToJson } from "./peek.ts";
 import { expandId } from "./short-ids.ts";
@@ -47,7 +47,11 @@ export function addMessageShow(parent: Command, context: CliContext): void {
     );
     if (output === undefined) {
       const text = renderPairs(
-        definedPairs([["message id", message.id], ...contentPairs(message)]),
+        definedPairs([
+          ["message id", message.id],
+          ...fanInPairs(message.job),
+          ...contentPairs(message),
+        ]),
       );
       print(context, options, { json: messageToJson(message), text });
       return;

@@ -39,6 +39,12 @@ function requireOverlap(...actions: string[]): SqsMock["beforeCall"] {
   };
 }
 
+test("a source that refuses the names of KQueuey's own attributes is moved without them", async () => {
+  const { source, target, bodies, move } = await startQueues(3);
+  source.refusesUnknownNames = true;
+  expect([(await move()).code, target.bodies]).toEqual([0, bodies]);
+});
+
 describe("the end of a move from SQS", () => {
   test.each([30_000, 100_000])(
     "a message that is due after %i ms is moved although the counts lag",

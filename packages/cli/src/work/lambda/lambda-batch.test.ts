@@ -115,3 +115,16 @@ test("a body that is not UTF-8 is in base64 in the event, with an attribute that
   const messageAttributes = { "kqueuey.bodyEncoding": { stringValue: "base64" } };
   expect(JSON.parse(`${event}`)).toMatchObject({ Records: [{ body: "Yf8=", messageAttributes }] });
 });
+
+test("the record of a parent has its counts under the names of the SQS API", () => {
+  const children = { total: 5, done: 2, failed: 2, pending: 1, failedIndexes: [0, 3] };
+  const event = encodeSqsEvent([{ ...MESSAGE, children, hasParent: true }], {});
+  expect(JSON.parse(Buffer.from(event).toString()).Records[0].attributes).toMatchObject({
+    "kqueuey.childrenTotal": "5",
+    "kqueuey.childrenDone": "2",
+    "kqueuey.childrenFailed": "2",
+    "kqueuey.childrenPending": "1",
+    "kqueuey.childrenFailedIndexes": "0,3",
+    "kqueuey.hasParent": "true",
+  });
+});

@@ -1,6 +1,6 @@
 /** Encodes messages as the event with which AWS Lambda invokes a function for an SQS queue. */
 import type { Message } from "@kqueuey/client";
-import type { HotAttribute } from "@kqueuey/contract";
+import { FAN_IN_RECEIVE_ATTRIBUTES, type HotAttribute } from "@kqueuey/contract";
 import { attributesDigest, isBinary, nodeDigests, sqsContentOf } from "@kqueuey/server";
 import type { Environment } from "../job-metadata.ts";
 import { arnOf, regionOf } from "./lambda-environment.ts";
@@ -32,6 +32,7 @@ function recordOf(message: TypedMessage, env: Environment): object {
       MessageDeduplicationId: message.deduplicationId,
       ApproximateFirstReceiveTimestamp: `${message.firstReceivedAtMs}`,
       DeadLetterQueueSourceArn: deadLetterSource && arnOf("sqs", deadLetterSource, env),
+      ...fanInAttributesOf(message),
     },
     messageAttributes: Object.fromEntries(
       attributes.map((attribute) => [attribute.name, attributeValueOf(attribute)]),
@@ -42,6 +43,21 @@ function recordOf(message: TypedMessage, env: Environment): object {
     eventSource: "aws:sqs",
     eventSourceARN: arnOf("sqs", message.queue, env),
     awsRegion: regionOf(env),
+  };
+}
+
+/** Returns the system attributes that the SQS API has for a parent or a child. */
+function fanInAttributesOf({ children, hasParent }: Message): object {
+  const names = FAN_IN_RECEIVE_ATTRIBUTES;
+  return {
+    ...(hasParent === true && { [names.hasParent]: "true" }),
+    ...(children && {
+      [names.total]: `${children.total}`,
+      [names.done]: `${children.done}`,
+      [names.failed]: `${children.failed}`,
+      [names.pending]: `${children.pending}`,
+      [names.failedIndexes]: children.failed > 0 ? children.failedIndexes.join(",") : undefined,
+    }),
   };
 }
 

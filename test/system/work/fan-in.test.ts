@@ -1,0 +1,83 @@
+/** Tests parents and children with a real node, in `kqueuey work` and in a move from an SQS URL. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { shareCluster } from "../harness/fixture.ts";
+import { Program } from "../harness/node-process.ts";
+import { until } from "../harness/until.ts";
+import { prepareWork } from "./work-fixture.ts";
+
+const cluster = shareCluster({ nodes: 1 });
+const COUNTS = { total: 2, done: 1, failed: 1, pending: 0, failedIndexes: [1] };
+
+test("a command passes its place to a follow-up message, and the parent's command gets the counts", async () => {
+  const { client, queue, folder, work } = await prepareWork(await cluster());
+  const send = [{ queue: queue.name, body: "second", inheritsParent: true }];
+  const script = `body=$(cat); echo "$body $KQUEUEY_HAS_PARENT$KQUEUEY_CHILDREN" >>runs
+    case $body in first) echo "$DOCUMENT" >"$KQUEUEY_RESULT_FILE";; bad) exit 65;; esac`;
+  const { messageId } = await client.fanOut({
+    parent: { queue, body: "parent", key: "k", allowFailures: true, keepResultMs: 60_000 },
+    children: ["first", "bad"].map((body) => ({ queue, body })),
+  });
+  await work(["--concurrency", "1", "--", "sh", "-ec", script], {
+    DOCUMENT: JSON.stringify({ send }),
+  });
+  await until(async () => (await queue.result(messageId)).status === "done", {
+    what: "the parent to run",
+  });
+  expect(readFileSync(join(folder, "runs"), "utf8").trimEnd().split("\n")).toEqual([
+    "first true",
+    "bad true",
+    "second true",
+    `parent ${JSON.stringify(COUNTS)}`,
+  ]);
+});
+
+test("a job of a batch passes its place to a follow-up message, and the parent gets the counts", async () => {
+  const { client, queue, folder, work } = await prepareWork(await cluster());
+  const script = `const fs = require("node:fs");
+    const jobs = JSON.parse(fs.readFileSync(0, "utf8"));
+    for (const { body, hasParent, children } of jobs)
+      fs.appendFileSync("runs", JSON.stringify([body, hasParent ?? children]) + "\\n");
+    const send = [{ queue: process.env.KQUEUEY_QUEUE, body: "second", inheritsParent: true }];
+    const outputs = { first: { send }, bad: { deadLetter: "bad" } };
+    const outcomes = jobs.map(({ messageId, body }) => ({ messageId, ...outputs[body] }));
+    fs.writeFileSync(process.env.KQUEUEY_RESULT_FILE, JSON.stringify({ outcomes }));`;
+  const { messageId } = await client.fanOut({
+    parent: { queue, body: "parent", key: "k", allowFailures: true, keepResultMs: 60_000 },
+    children: ["first", "bad"].map((body) => ({ queue, body })),
+  });
+  await work(["--batch", "10", "--concurrency", "1", "--", process.execPath, "-e", script]);
+  await until(async () => (await queue.result(messageId)).status === "done", {
+    what: "the parent to run",
+  });
+  const runs = readFileSync(join(folder, "runs"), "utf8").trimEnd().split("\n");
+  expect(runs.map((line) => JSON.parse(line))).toEqual([
+    ["first", true],
+    ["bad", true],
+    ["second", true],
+    ["parent", COUNTS],
+  ]);
+});
+
+test("a move from the SQS URL of a queue refuses a child, which would otherwise count as done", async () => {
+  const running = await cluster();
+  const { client, queue, folder } = await prepareWork(running, { attempts: 5 });
+  const { messageId } = await client.fanOut({
+    parent: { queue, body: "parent", key: "k" },
+    children: [{ queue, body: "child" }],
+  });
+  const source = `${running.url(1)}/000000000000/${queue.name}`;
+  const move = new Program(["move", source, join(folder, "moved.jsonl")], {
+    env: {
+      AWS_ACCESS_KEY_ID: "fake",
+      AWS_SECRET_ACCESS_KEY: "fake",
+      AWS_REGION: "us-east-1",
+      AWS_EC2_METADATA_DISABLED: "true",
+    },
+  });
+  onTestFinished(() => move.kill());
+  await until(() => move.output.includes("is a child, and a move would"), { what: "the refusal" });
+  expect((await queue.result(messageId)).children).toMatchObject({ pending: 1 });
+  expect((await client.describeQueue(queue.name)).available).toBe(1);
+});
