@@ -77,6 +77,11 @@ const SITUATIONS: readonly (readonly [string, readonly Metrics[], readonly strin
     ["KQueueyDeadLetters", "KQueueyDeadLettersPileUp"],
   ],
   [
+    "a parent whose children make no progress",
+    [{ ...LEADER, 'kqueuey_queue_stalled_parents queue="q"': "1x30" }],
+    ["KQueueyParentsStalled"],
+  ],
+  [
     "a message that is stuck in transit",
     [{ ...LEADER, 'kqueuey_queue_in_transit_oldest_seconds queue="q"': "90x30" }],
     ["KQueueyMessagesInTransit"],

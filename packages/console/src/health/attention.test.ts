@@ -70,3 +70,14 @@ test("the retention of a named dead-letter queue is not a loss of jobs", () => {
   });
   expect(suspects.map(({ queue }) => queue)).toEqual(["orders"]);
 });
+
+test("a queue with a stalled parent is a suspect, although it has no old message", () => {
+  const { suspects } = attentionOf({
+    oldest: statsOf({ queue: "later", delayed: 2 }),
+    failing: [],
+    managed: [],
+    stalled: statsOf({ queue: "assemble", delayed: 1, stalledParents: 1 }),
+    backlogs: { urgent: [], omitted: 0, deadLetterQueues: new Set() },
+  });
+  expect(suspects.map(({ queue }) => queue)).toEqual(["assemble"]);
+});

@@ -17,6 +17,8 @@ interface AttentionSources {
   readonly failing: readonly QueueStats[];
   /** The largest managed dead-letter queues. */
   readonly managed: readonly QueueStats[];
+  /** The queues with stalled parents. */
+  readonly stalled?: readonly QueueStats[];
   readonly backlogs: Backlogs;
 }
 
@@ -37,11 +39,12 @@ export interface Attention extends QueueRankings<QueueStats> {
 }
 
 /** Builds the lists. */
-export function attentionOf({ oldest, failing, managed, backlogs }: AttentionSources): Attention {
+export function attentionOf(sources: AttentionSources): Attention {
+  const { oldest, failing, managed, stalled = [], backlogs } = sources;
   // Of two entries for a queue, the later one is newer.
   const known = [
     ...new Map(
-      [...backlogs.urgent, ...failing, ...oldest].map((stats) => [stats.queue, stats]),
+      [...stalled, ...backlogs.urgent, ...failing, ...oldest].map((stats) => [stats.queue, stats]),
     ).values(),
   ];
   const holders = new Set([

@@ -217,7 +217,11 @@ function queueFinding(
     title: escapeDisplayControls(`${queue}: ${cause}`),
     facts: escapeDisplayControls(facts),
     advice: escapeDisplayControls(`Next: ${next}`),
-    route: { page: "queue", queue, tab: kind === "blocked" ? "messages" : "now" },
+    route: {
+      page: "queue",
+      queue,
+      tab: kind === "blocked" || kind === "stalled_parents" ? "messages" : "now",
+    },
   };
 }
 

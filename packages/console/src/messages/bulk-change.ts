@@ -8,8 +8,8 @@ import type { IconName } from "../components/icon.tsx";
 import { count, plural } from "../text/format.ts";
 import { whyUnchanged } from "./outcomes.ts";
 
-/** What can be done with a selection. The first two apply to dead letters. */
-export type BulkAction = "redrive" | "delete" | "run" | "cancel";
+/** What can be done with a selection. The first two apply to dead letters, and the last to one waiting parent. */
+export type BulkAction = "redrive" | "delete" | "run" | "cancel" | "runIncomplete";
 
 interface ActionTexts {
   readonly verb: string;
@@ -21,6 +21,10 @@ interface ActionTexts {
   /** An action with a warning must be confirmed. */
   readonly warning?: string;
 }
+
+/** What the user accepts by releasing a parent that waits for its children. */
+export const INCOMPLETE_WARNING =
+  "The children of this parent are not all done, so its handler will run on incomplete work. This cannot be undone.";
 
 /** How the console presents each action. */
 export const BULK_ACTIONS: Readonly<Record<BulkAction, ActionTexts>> = {
@@ -55,6 +59,14 @@ export const BULK_ACTIONS: Readonly<Record<BulkAction, ActionTexts>> = {
     warning:
       "A cancelled message cannot be restored. A running one stays in flight until its worker stops.",
   },
+  runIncomplete: {
+    verb: "Run",
+    label: "Run now …",
+    icon: "play",
+    noun: "incomplete parent",
+    done: "made available",
+    warning: INCOMPLETE_WARNING,
+  },
 };
 
 /** What to do with which messages of a queue. */
@@ -88,6 +100,8 @@ export async function changeAll(
     if (action === "redrive") return jobApi.retryMessage({ queue, messageId });
     const target = { case: "messageId", value: messageId } as const;
     if (action === "run") return jobApi.rescheduleMessage({ queue, target, delayMs: 0 });
+    if (action === "runIncomplete")
+      return jobApi.rescheduleMessage({ queue, target, delayMs: 0, acceptIncomplete: true });
     return jobApi.cancelMessage({
       queue,
       target,

@@ -1,6 +1,6 @@
 /** The expandable list of peeked messages. */
 
-import { sourceOf } from "@kqueuey/client/shared";
+import { describeChildCounts, describeFailedChildren, sourceOf } from "@kqueuey/client/shared";
 import {
   escapeDisplayControls,
   type JobDetails,
@@ -106,11 +106,12 @@ export function excerptOf({ body, isLost }: PeekedMessage): string {
   return body.case === "text" ? excerpt(body.value) : "(binary data)";
 }
 
-/** Returns a message's group, its holder, and its times and attempts once it has finished. */
-export function metaOf({ groupId, finished, receiveCount, heldBy }: PeekedMessage): string {
+/** Returns a message's group, its children, its holder, and its times and attempts once it has finished. */
+export function metaOf({ groupId, finished, receiveCount, heldBy, job }: PeekedMessage): string {
   const attempts = finished === undefined ? [] : describeAttempts(finished, receiveCount);
   return [
     groupId && `group ${groupId}`,
+    job?.children && `children: ${describeChildCounts(job.children)}`,
     heldBy && describeHolder(heldBy),
     finished && describeRun(finished),
     ...attempts,
@@ -128,9 +129,19 @@ function describeHolder({ worker = "an unknown worker", runningMs, isWaiting }: 
 export function reasonOf(message: PeekedMessage, queue: string): string | undefined {
   if (message.finished?.outcome === "done") return undefined;
   const source = sourceOf(message);
-  if (source === undefined) return message.lastFailure;
+  if (source === undefined) return message.lastFailure ?? failedChildrenOf(message.job);
   const reason = failureOf(message) ?? `no reason after ${plural(message.receiveCount, "attempt")}`;
   return source === (ownerOfManagedQueue(queue) ?? queue) ? reason : `From ${source}: ${reason}`;
+}
+
+function failedChildrenOf(job: JobDetails | undefined): string | undefined {
+  const failed = job?.children && describeFailedChildren(job.children);
+  return failed && `Failed children: ${failed}`;
+}
+
+/** Whether a message is a parent that has not been released. It counts as delayed, but has no due time. */
+export function waitsForChildren(job: JobDetails | undefined): boolean {
+  return job?.childrenUnchangedMs !== undefined;
 }
 
 const STATES: Readonly<Record<string, string>> = {
@@ -141,8 +152,9 @@ const STATES: Readonly<Record<string, string>> = {
 };
 
 /** Names a message's state, with the time left on its delay or lease. */
-export function stateOf({ state, remainingMs, finished, heldBy }: PeekedMessage): string {
+export function stateOf({ state, remainingMs, finished, heldBy, job }: PeekedMessage): string {
   if (finished !== undefined) return outcomeOf(finished);
+  if (waitsForChildren(job)) return "waiting for children";
   if (heldBy?.isCancelled) return "cancelled, stopping";
   const name = STATES[state] ?? state;
   return remainingMs === undefined ? name : `${name}, ${duration(Number(remainingMs))} left`;
@@ -196,6 +208,10 @@ function jobDetailsOf(job: JobDetails | undefined): [string, string][] {
   if (slot !== undefined) facts.push(["Slot", slot]);
   if (expiresInMs !== undefined) facts.push(["Expires", `in ${duration(Number(expiresInMs))}`]);
   if (progress !== undefined) facts.push(["Progress", progress]);
+  if (job.children !== undefined) facts.push(["Children", describeChildCounts(job.children)]);
+  const failed = job.children && describeFailedChildren(job.children);
+  if (failed !== undefined) facts.push(["Failed children", failed]);
+  if (job.hasParent) facts.push(["Parent", "This message is a child."]);
   if (keepsResult) facts.push(["Result", "kept after the message ends"]);
   return facts;
 }

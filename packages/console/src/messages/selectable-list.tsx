@@ -6,7 +6,7 @@ import { Icon } from "../components/icon.tsx";
 import { useMayChange } from "../components/if-may-change.tsx";
 import { count, plural } from "../text/format.ts";
 import { BULK_ACTIONS, type BulkAction, type BulkControls } from "./bulk-change.ts";
-import { excerptOf, MessageList, type RowControls } from "./message-list.tsx";
+import { excerptOf, MessageList, type RowControls, waitsForChildren } from "./message-list.tsx";
 
 const ROWS_PER_PAGE = 50;
 
@@ -157,14 +157,18 @@ function idsOf(messages: readonly PeekedMessage[]): readonly string[] {
   return messages.map(({ messageId }) => messageId);
 }
 
-function appliesTo(action: BulkAction, { state }: PeekedMessage): boolean {
-  return action !== "run" || state === "delayed";
+/** A selection never runs a waiting parent, because the user must accept the incomplete work of each one. */
+function appliesTo(action: BulkAction, { state, job }: PeekedMessage): boolean {
+  return action !== "run" || (state === "delayed" && !waitsForChildren(job));
 }
 
 function rowControlsOf(message: PeekedMessage, controls: Controls): RowControls {
   const { isBusy, actions, marked, setMarked, onChoose } = controls;
   const id = message.messageId;
   const name = excerptOf(message);
+  const own = actions.map((action) =>
+    action === "run" && waitsForChildren(message.job) ? "runIncomplete" : action,
+  );
   const toggle = (isOn: boolean): void =>
     setMarked(new Set(isOn ? [...marked, id] : [...marked].filter((other) => other !== id)));
   const button = (action: BulkAction): ReactNode => (
@@ -191,6 +195,6 @@ function rowControlsOf(message: PeekedMessage, controls: Controls): RowControls 
         />
       </label>
     ),
-    after: <div className="messages__buttons">{actions.map(button)}</div>,
+    after: <div className="messages__buttons">{own.map(button)}</div>,
   };
 }

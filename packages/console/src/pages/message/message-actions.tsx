@@ -7,8 +7,9 @@ import { jobApi } from "../../api/clients.ts";
 import { errorToast, errorToastOf } from "../../api/problem.ts";
 import { Confirm } from "../../components/confirm.tsx";
 import { Dialog } from "../../components/dialog.tsx";
-import { Duration, Field, Form, optionalDurationIn } from "../../components/form.tsx";
+import { Check, Duration, Field, Form, optionalDurationIn } from "../../components/form.tsx";
 import { Icon } from "../../components/icon.tsx";
+import { INCOMPLETE_WARNING } from "../../messages/bulk-change.ts";
 import { whyUnchanged } from "../../messages/outcomes.ts";
 import { goTo } from "../../routes.ts";
 import type { MessageChoices } from "./message-choices.ts";
@@ -73,10 +74,14 @@ function Reschedule({ id, choices, onChange }: ActionProps): ReactNode {
     const delayMs =
       optionalDurationIn(form, "delay", "Delay", RELAXED_LIMITS.messageDelayMs) ?? "Enter a delay.";
     if (typeof delayMs === "string") return delayMs;
+    const acceptIncomplete = form.has("accept-incomplete");
+    if (choices.waitsForChildren && !acceptIncomplete)
+      return "Accept incomplete work to reschedule a parent that waits for its children.";
     const target = { case: "messageId", value: id } as const;
     const { outcome } = await jobApi.rescheduleMessage({
       queue: choices.queue,
       target,
+      acceptIncomplete,
       ...toDelayFields(delayMs),
     });
     onChange();
@@ -102,6 +107,14 @@ function Reschedule({ id, choices, onChange }: ActionProps): ReactNode {
           <Field label="Delay" hint="Counted from now. 0 makes the message available at once.">
             <Duration name="delay" ms={0} />
           </Field>
+          {choices.waitsForChildren && (
+            <Check
+              name="accept-incomplete"
+              label="Accept incomplete work"
+              hint={INCOMPLETE_WARNING}
+              isChecked={false}
+            />
+          )}
         </Form>
       </Dialog>
     </>

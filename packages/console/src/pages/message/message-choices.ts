@@ -11,6 +11,8 @@ export interface MessageChoices {
   readonly disabledReason: string | undefined;
   /** A running message cannot be rescheduled, but it can be cancelled. */
   readonly isRunning?: true;
+  /** Rescheduling a parent that waits for its children needs the user's acceptance. */
+  readonly waitsForChildren?: true;
 }
 
 /** Returns the choices for a message that was looked up in `queue`, or undefined if the message is gone. */
@@ -24,6 +26,7 @@ export function choicesOf(
   const isHeld = state === "in_flight" || state === "moving";
   return {
     ...(state === "in_flight" && { isRunning: true }),
+    ...(explained.reason === "children" && { waitsForChildren: true }),
     queue: explained.deadLetterQueue ?? queue,
     source: explained.deadLetterQueue === undefined ? message?.deadLetterSource : queue,
     disabledReason: isHeld ? whyUnchanged(state) : undefined,

@@ -93,7 +93,7 @@ const HELD_BACK: ReadonlySet<string> = new Set(["blocked", "paused", "full", "li
 
 function currentStep(
   { state, finished, heldBy }: PeekedMessage,
-  { reason, remainingMs }: ExplainMessageResponse,
+  { reason, remainingMs, job }: ExplainMessageResponse,
 ): Step {
   if (finished !== undefined) {
     const text = `${timestamp(Number(finished.finishedAtMs))}. It ${describeRun(finished)}.`;
@@ -101,6 +101,10 @@ function currentStep(
   }
   if (heldBy?.isCancelled)
     return { title: "Cancelled", text: "Its worker still holds its lease.", when: "now" };
+  if (reason === "children") {
+    const text = `Their counts have not changed for ${duration(Number(job?.childrenUnchangedMs ?? 0))}.`;
+    return { title: "Waiting for its children", text, when: "now" };
+  }
   const left = remainingMs === undefined ? "" : ` ${duration(Number(remainingMs))} more.`;
   switch (state) {
     case "delayed":

@@ -1,7 +1,7 @@
 /** The four lists with which the overview opens: failures, dead letters, old backlogs and queues without workers. */
-import { type QueueStats, RANKED_QUEUES_SHOWN } from "@kqueuey/contract";
-import type { ReactNode } from "react";
-import type { Backlogs } from "../../api/backlogs.ts";
+import { type QueueStats, RANKED_QUEUES_SHOWN, scanStalledParents } from "@kqueuey/contract";
+import { type ReactNode, useCallback } from "react";
+import { type Backlogs, SCAN_EVERY_MS } from "../../api/backlogs.ts";
 import { inspectApi } from "../../api/clients.ts";
 import { type Live, usePolling } from "../../api/live.ts";
 import { FailureRate } from "../../components/failure-rate.tsx";
@@ -35,14 +35,25 @@ interface LiveAttention extends Record<"failing" | "managed", Live<unknown>> {
 export function useAttention(
   oldest: readonly QueueStats[] = [],
   backlogs: Backlogs = NO_BACKLOGS,
+  stalledParents = 0,
 ): LiveAttention {
   const failing = usePolling(loadFailing, RANKINGS_EVERY_MS);
   const managed = usePolling(loadManaged, RANKINGS_EVERY_MS);
+  const loadStalled = useCallback(
+    (signal: AbortSignal) =>
+      scanStalledParents(
+        stalledParents,
+        async (request) => (await inspectApi.listQueueStats(request, { signal })).queues,
+      ),
+    [stalledParents],
+  );
+  const stalled = usePolling(loadStalled, SCAN_EVERY_MS);
   const lists = attentionOf({
     oldest,
     backlogs,
     failing: failing.value ?? [],
     managed: managed.value ?? [],
+    stalled: stalled.value ?? [],
   });
   return { lists, failing, managed };
 }

@@ -41,7 +41,7 @@ export function Overview(): ReactNode {
   const isScanning = needsScan(stats?.queues ?? []);
   const scan = usePolling(isScanning ? scanRemainingBacklogs : skipScan, SCAN_EVERY_MS);
   const backlogs = stats && mergeBacklogs(stats.backlogs, scan.value);
-  const attention = useAttention(stats?.queues, backlogs);
+  const attention = useAttention(stats?.queues, backlogs, stats?.total?.stalledParents);
   if (status === undefined) {
     return (
       <Page title="Overview">
