@@ -10,6 +10,7 @@ import {
   DEAD_LETTER_NOW,
   DELIVERY,
   encodeClearReports,
+  encodeDeliver,
   encodeReportRoom,
   type OutboxMessage,
   PLACE,
@@ -20,7 +21,7 @@ import {
   SETTLED,
   sequence,
 } from "../src/index.ts";
-import type { TestLease } from "./commands.ts";
+import { recordOf, type TestLease } from "./commands.ts";
 import { checkpoint, type Driver, entryOf, restored, resumed, type UnitStore } from "./driver.ts";
 import { encoded } from "./group-commands.ts";
 import {
@@ -31,6 +32,8 @@ import {
   type TestFollowUp,
   type TestJob,
 } from "./job-driver.ts";
+import { TOPIC } from "./topic-commands.ts";
+import { TopicDriver } from "./topic-driver.ts";
 import { arriving, deliver, recall, settle, ship } from "./transfer-commands.ts";
 
 const PARENT = { group: groupId(3), queueId: queueId(9), sequence: sequence(4) };
@@ -304,32 +307,29 @@ const ENDINGS: readonly (readonly [
 ];
 
 describe("the place of a child", () => {
-  it.each(ENDINGS)(
-    "after %s is marked: %s",
-    (_title, marks, steps, { queue = {}, child = {} } = {}) => {
-      const isFifo = queue.fifo !== undefined;
-      const driver = new JobDriver(queue, isFifo ? FIFO_QUEUE : {});
-      const message = {
-        place: placeAt(5),
-        ...child,
-        ...(isFifo && { group: "g", deduplicationId: "d" }),
-      };
-      driver.job({ op: isFifo ? "sendFifoJobs" : "sendJobs", queue: 1, messages: [message] });
-      const store: UnitStore = new Map();
-      const seen = steps.map((step) => {
-        step(driver);
-        // Each step begins from the incremental checkpoints, so that a place or a bit that they omit is missed.
-        checkpoint(driver.machine, store, { mode: "changed" });
-        const machine = restored(store);
-        expect(machine.stateHash()).toBe(driver.machine.stateHash());
-        driver.replace(machine);
-        const marked = marksOf(driver).join().replace("5 ", "");
-        clear(driver);
-        return marked || "-";
-      });
-      expect(seen.join(" ")).toBe(marks);
-    },
-  );
+  it.for(ENDINGS)("after %s is marked: %s", ([, marks, steps, { queue = {}, child = {} } = {}]) => {
+    const isFifo = queue.fifo !== undefined;
+    const driver = new JobDriver(queue, isFifo ? FIFO_QUEUE : {});
+    const message = {
+      place: placeAt(5),
+      ...child,
+      ...(isFifo && { group: "g", deduplicationId: "d" }),
+    };
+    driver.job({ op: isFifo ? "sendFifoJobs" : "sendJobs", queue: 1, messages: [message] });
+    const store: UnitStore = new Map();
+    const seen = steps.map((step) => {
+      step(driver);
+      // Each step begins from the incremental checkpoints, so that a place or a bit that they omit is missed.
+      checkpoint(driver.machine, store, { mode: "changed" });
+      const machine = restored(store);
+      expect(machine.stateHash()).toBe(driver.machine.stateHash());
+      driver.replace(machine);
+      const marked = marksOf(driver).join().replace("5 ", "");
+      clear(driver);
+      return marked || "-";
+    });
+    expect(seen.join(" ")).toBe(marks);
+  });
 
   it("is marked for each child in a range of receipts", () => {
     const driver = new JobDriver({});
@@ -409,6 +409,29 @@ describe("an heir", () => {
     target.run([deliver(1, arriving(1, { sourceQueue: 0, job }))]);
     acknowledge(target);
     expect(marksOf(target)).toEqual(["5 done"]);
+  });
+
+  it("fails its place if its slot has a newer message when it arrives", () => {
+    const driver = new JobDriver({});
+    driver.advance(10_000);
+    driver.send({ slot: "s" });
+    const place = placeAt(5);
+    const job = { ...PLAIN_JOB, place, followUp: { isFifo: false, options: { slot: "s", place } } };
+    driver.run([deliver(1, arriving(1, { ageMs: 5_000, job }))]);
+    expect(marksOf(driver)).toEqual(["5 failed"]);
+  });
+
+  it("is undeliverable to a topic, which accepts the same message without a place", () => {
+    const driver = new TopicDriver();
+    const messages = [placeAt(5), undefined].map((place) => {
+      const job = { ...PLAIN_JOB, place, followUp: { isFifo: false, options: { place } } };
+      const envelope = { groupKey: undefined, ...arriving(TOPIC, { job }) };
+      return { envelope, record: recordOf(1), publish: { version: 1, matches: [] } };
+    });
+    const command = encoded((writer) =>
+      encodeDeliver(writer, { group: groupId(2), number: 1, messages }),
+    );
+    expect(driver.do(command)).toMatchObject({ results: [DELIVERY.noQueue, DELIVERY.stored] });
   });
 
   it("is not dropped as a duplicate of a message with the same content", () => {

@@ -4,7 +4,7 @@
  *
  *     set [retry=INITIAL] [group-in-flight=] [per-second=] · wait TIME · depth
  *     send [slot=] [priority=] [group=] [ttl=] [keep=] [children=] [parent=SEQUENCE index=] · receive
- *     fail SEQUENCE/TOKEN [hold=] · complete SEQUENCE/TOKEN [result=] [then=QUEUE]
+ *     fail SEQUENCE/TOKEN [hold=] · complete SEQUENCE/TOKEN [result=] [then=QUEUE [inherits=yes]]
  *     cancel SEQUENCE · result SEQUENCE · reschedule SEQUENCE [incomplete=yes]
  *     report    copies the endings of children to their parents, as the leader does
  */
@@ -107,7 +107,11 @@ function readJobCommand(command: ScriptCommand, queue: number): JobCommand {
       return { op: "releaseJobs", queue, lease: lease(), usesRetryPolicy: true, holdGroupMs };
     }
     case "complete": {
-      const messages = values.has("then") ? [{ target: Number(values.get("then")) }] : [];
+      const followUp = {
+        target: Number(values.get("then")),
+        inheritsParent: values.has("inherits") || undefined,
+      };
+      const messages = values.has("then") ? [followUp] : [];
       return { op: name, queue, lease: lease(), result: values.get("result") ?? "", messages };
     }
     case "cancel":
