@@ -252,6 +252,16 @@ describe("slices of compacted blocks", () => {
 });
 
 describe("the memory of slices", () => {
+  test("a body takes only its own slices from a read that was merged with those of other bodies", () => {
+    const slices = new EntrySlices(DEPS);
+    const data = encodeToyEntry({ kills: [], bodies: bodies(100, 1_000) }, crc32);
+    const { location } = new Stored(slices, 1, 1, data);
+    const before = slices.bytes;
+    const merged = [new CachedRange(location.segment, 0, data)];
+    expect(slices.find({ entry: logIndex(1), offset: 4 }, location, merged)?.kind).toBe("record");
+    expect(slices.bytes - before).toBeLessThan(9 * KIB);
+  });
+
   test("cached slices and checksums stay within their budgets, and the oldest are evicted", () => {
     const slices = new EntrySlices(DEPS);
     const data = encodeToyEntry({ kills: [], bodies: bodies(3, 3_000) }, crc32);

@@ -117,42 +117,34 @@ export class EntrySlices {
 
   /**
    * Returns the record, or the slices that must be read, or undefined if the whole entry is needed. `ranges` are the
-   * reads of the caller's request. The missing slices always extend beyond them, so a request makes progress even if
-   * its windows are evicted.
+   * reads of the caller's request, from which a window is taken again if it has been evicted in the meantime.
    */
   find(ref: BodyRef, location: EntryLocation, ranges: readonly CachedRange[]): Found | undefined {
     const entry = this.#entries.get(ref.entry);
     if (entry?.slices === undefined || entry.crc !== location.crc) return undefined;
     const target = targetOf(entry.slices, ref, location);
     if (target === undefined) return undefined;
+    const { segment, position, length } = location;
     const from = sliceStart(target.at);
     let window = entry.windows.findLast((each) => each.from <= from && from <= each.to);
-    let end = this.#recordEnd(window, target);
-    if (window === undefined || end > window.to) {
-      const bytes = slicesRead(ranges, location, from);
-      if (bytes !== undefined && from + bytes.length > (window?.to ?? from)) {
-        if (!this.#match(entry.slices, from, bytes)) {
-          this.#dropEntry(entry);
-          return undefined;
-        }
-        if (window !== undefined) this.#dropWindow(window);
-        window = this.#keep(entry, from, bytes);
-        end = this.#recordEnd(window, target);
+    for (;;) {
+      const recordEnd = this.#recordEnd(window, target);
+      if (recordEnd > target.limit) return undefined;
+      if (window !== undefined && recordEnd <= window.to) return this.#take(window, target);
+      const doubled = Math.min(2 * (window?.bytes.length ?? 0), WINDOW_BYTES_MAX);
+      const to = Math.max(from + Math.max(doubled, WINDOW_BYTES_MIN), recordEnd);
+      const start = position + from;
+      const end = position + Math.min(length, sliceStart(to + SLICE_BYTES - 1));
+      const range = ranges.find((each) => each.covers(segment, start, end));
+      if (range === undefined) return { kind: "missing", segment, start, end, isSlice: true };
+      const bytes = range.bytes.subarray(start - range.start, end - range.start);
+      if (!this.#match(entry.slices, from, bytes)) {
+        this.#dropEntry(entry);
+        return undefined;
       }
+      if (window !== undefined) this.#dropWindow(window);
+      window = this.#keep(entry, from, bytes);
     }
-    if (end > target.limit) return undefined;
-    if (window !== undefined && end <= window.to) return this.#take(window, target);
-    const doubled = Math.min(2 * (window?.bytes.length ?? 0), WINDOW_BYTES_MAX);
-    const to = Math.max(from + Math.max(doubled, WINDOW_BYTES_MIN), end);
-    const { segment, position, length } = location;
-    const last = Math.min(length, sliceStart(to + SLICE_BYTES - 1));
-    return {
-      kind: "missing",
-      segment,
-      start: position + from,
-      end: position + last,
-      isSlice: true,
-    };
   }
 
   /** Returns the end of the target's record or batch record, or a lower bound if the window ends before its prefix. */
@@ -258,24 +250,6 @@ function targetOf(slices: Slices, ref: BodyRef, location: EntryLocation): Target
   const first = sliceStart(at) + (firstRecords?.[Math.floor(at / SLICE_BYTES)] ?? SLICE_BYTES);
   if ((ref.count ?? 1) > 1 || first > at) return undefined;
   return { ref, at, limit, knownRecord: Math.max(first, range.position) };
-}
-
-/** Returns the longest sequence of whole slices from the position `from` that one of the ranges holds. */
-function slicesRead(
-  ranges: readonly CachedRange[],
-  { segment, position, length }: EntryLocation,
-  from: number,
-): Uint8Array | undefined {
-  let longest: Uint8Array | undefined;
-  const start = position + from;
-  for (const range of ranges) {
-    if (!range.covers(segment, start, start + 1)) continue;
-    const end = range.start + range.bytes.length - position;
-    const to = end >= length ? length : sliceStart(end);
-    if (to - from > (longest?.length ?? 0))
-      longest = range.bytes.subarray(start - range.start, position + to - range.start);
-  }
-  return longest;
 }
 
 function sliceStart(position: number): number {
