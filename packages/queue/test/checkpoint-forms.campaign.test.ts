@@ -44,8 +44,8 @@ import { arriving, deliver, itemsOf, settle, ship } from "./transfer-commands.ts
 const CHECKPOINTS = `
 state                           bytes  CRC-32
 marks of workers and a grace    349    b2c8e2e4
-interruptions                   368    349998a0
-turns of groups                 542    e55d5db3
+interruptions                   375    9745a2b7
+turns of groups                 549    473f0d47
 capped queue                    236    03ec1ab4
 review of parked groups         44474  3a81d1d7
 owners of a job and a result    363    4c43cbbf
@@ -70,7 +70,7 @@ revival after a backoff         395    586239e1
 lease extended by a grace       424    016bc90b
 overtaken follow-up             579    f1889dc1
 outbox order in a slot          388    c63b9b8a
-children and an heir            514    f36c67ae
+children and an heir            521    027ac6de
 `;
 
 const RAISE = { op: "raise", level: 6 } as const;

@@ -15,6 +15,7 @@ export function raiseLevel(core: Core, level: number): void {
   if (core.rules.replicatesParking && !before.replicatesParking) convertParking(core);
   if (core.rules.tracksKeyedSends && !before.tracksKeyedSends) assumeKeyedSends(core);
   if (core.rules.retentionCanBeOff && !before.retentionCanBeOff) keepDeadLetters(core);
+  if (core.rules.storesKeyDigests && !before.storesKeyDigests) core.requests.resetKeyDigests();
 }
 
 /**

@@ -3,6 +3,7 @@
  * about 25 indexes.
  */
 import { IDEMPOTENCY_WINDOW_MS } from "../../format/limits.ts";
+import type { Lifetime } from "./archive-segment.ts";
 import { PeriodStore } from "./period-store.ts";
 
 /** The minimum time for which a deduplication key is kept: one day. */
@@ -18,8 +19,11 @@ const HOUR_KEPT_MS = HOUR_MS + IDEMPOTENCY_WINDOW_MS + KEY_WINDOW_MS;
 
 /** Creates the part of the request archive that holds deduplication keys. */
 export function createKeyArchive(bytesMax: number = KEY_BYTES_MAX): PeriodStore {
-  return new PeriodStore(bytesMax, (period) => {
-    const startedAt = period.startedAt - (period.startedAt % HOUR_MS);
-    return { startedAt, expiresAt: startedAt + HOUR_KEPT_MS };
-  });
+  return new PeriodStore(bytesMax, keyLifetimeOf);
+}
+
+/** Returns the start of the hour to which a period of keys belongs, and the time at which that hour expires. */
+export function keyLifetimeOf(period: { readonly startedAt: number }): Lifetime {
+  const startedAt = period.startedAt - (period.startedAt % HOUR_MS);
+  return { startedAt, expiresAt: startedAt + HOUR_KEPT_MS };
 }

@@ -99,16 +99,16 @@ export class PeriodStore {
     return undefined;
   }
 
-  /** Whether the period that started at this time is stored and complete. */
-  has(startedAt: number): boolean {
-    return this.#segments.some(({ periods }) =>
-      periods.some((period) => period.startedAt === startedAt),
-    );
+  /** Returns the period that started at this time, if it is stored and complete. */
+  get(startedAt: number): ArchivedPeriod | undefined {
+    for (const { periods } of this.#segments)
+      for (const period of periods) if (period.startedAt === startedAt) return period;
+    return undefined;
   }
 
   /** Adds a period, unless it is already present. Returns false if it is malformed. */
   add(period: ArchivedPeriod): boolean {
-    if (this.has(period.startedAt)) return true;
+    if (this.get(period.startedAt) !== undefined) return true;
     const segment = this.#segmentFor(period);
     if (!period.chunks.every((chunk) => segment.openIndex().add(chunk))) return false;
     segment.periods.push(period);

@@ -53,7 +53,7 @@ function period(
     records.u16(outcome.length);
     records.raw(outcome);
   }
-  return { startedAt, endedAt: startedAt + PERIOD_MS, chunks, find: () => undefined };
+  return { startedAt, endedAt: startedAt + PERIOD_MS, chunks, keyDigest: 0, find: () => undefined };
 }
 
 function archiveAll(archive: RequestArchive, closed: ClosedPeriod): void {

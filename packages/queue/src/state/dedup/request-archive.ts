@@ -17,6 +17,7 @@ import { IDEMPOTENCY_WINDOW_MS } from "../../format/limits.ts";
 import type { ArchiveSegment } from "./archive-segment.ts";
 import { type ArchivedPeriod, RecordChunker, type RecordFilter } from "./archived-period.ts";
 import { createKeyArchive } from "./dedup-key-archive.ts";
+import { digestOf, KeyDigests } from "./key-digests.ts";
 import { PeriodStore, STEP_BYTES } from "./period-store.ts";
 
 /** How long clients keep retrying: typically five attempts of one minute each. */
@@ -41,6 +42,8 @@ export interface ClosedPeriod {
   readonly startedAt: number;
   readonly endedAt: number;
   readonly chunks: readonly { readonly records: ByteWriter }[];
+  /** The digest of its deduplication keys and batch keys: see key-digests.ts. */
+  readonly keyDigest: number;
   find(hash: Uint8Array): Uint8Array | undefined;
 }
 
@@ -74,6 +77,10 @@ export class RequestArchive {
   /** The number of records of the last archived period that only the ledger has. */
   #skipped = 0;
   #skippedEvicted = 0;
+  /** The start of the oldest period of a loaded checkpoint. The keys before it are known only if they are restored. */
+  #loadedFrom = Number.NEGATIVE_INFINITY;
+  /** The digests of the keys before that time that have not been restored. */
+  #awaited = new KeyDigests();
 
   constructor(bytesMax: number = ARCHIVE_BYTES_MAX) {
     this.#calls = new PeriodStore(bytesMax, ({ startedAt, endedAt }) => ({
@@ -97,15 +104,14 @@ export class RequestArchive {
 
   /** Returns the cluster time after which the ledger or this archive has every deduplication key of a queue. */
   keysLostUntil(queue: number): number {
-    return this.#keys.lostUntil(queue);
+    const awaitedUntil = Math.min(this.#loadedFrom, this.#awaited.latestTime);
+    return Math.max(awaitedUntil, this.#keys.lostUntil(queue));
   }
 
-  /**
-   * Starts the archive of a loaded checkpoint with the ledger's oldest period. Earlier periods may be restored, but
-   * nothing shows whether all of them arrive, or what was evicted from them.
-   */
-  startFrom(oldest: ClosedPeriod): void {
-    this.#keys.recordLoss({ startedAt: oldest.startedAt, endedAt: oldest.startedAt });
+  /** Starts the archive of a loaded checkpoint with the ledger's oldest period and the digests of the earlier ones. */
+  startFrom(oldest: ClosedPeriod, earlier: KeyDigests): void {
+    this.#loadedFrom = oldest.startedAt;
+    this.#awaited = earlier.copy();
     this.beginArchiving(oldest);
   }
 
@@ -136,7 +142,12 @@ export class RequestArchive {
   restore(period: ArchivedPeriod): boolean {
     // A period that is still being archived will be complete soon, so it is not added.
     if (this.#pending.some(({ from }) => from.startedAt === period.startedAt)) return true;
-    return (period.of === "keys" ? this.#keys : this.#calls).add(period);
+    if (period.of === "calls") return this.#calls.add(period);
+    const { startedAt } = period;
+    const isAwaited = startedAt < this.#loadedFrom && this.#keys.get(startedAt) === undefined;
+    if (!this.#keys.add(period)) return false;
+    if (isAwaited) this.#awaited.add(startedAt, -digestOf(period));
+    return true;
   }
 
   /** Starts archiving a closed period. It is copied incrementally, and the ledger may drop its own reference. */
@@ -148,9 +159,10 @@ export class RequestArchive {
     this.#calls.remove(from.startedAt);
     const calls: Destination = { of: "calls", chunks: [], segment: this.#calls.begin(from) };
     const keys: Destination = { of: "keys", chunks: [], segment: undefined };
-    const hasKeys = this.#keys.has(from.startedAt);
-    // The restored copy is kept, although records may have been evicted from it.
-    if (hasKeys) this.#keys.recordLoss(from);
+    const restored = this.#keys.get(from.startedAt);
+    // A restored copy is kept, even if records have been evicted from it.
+    if (restored !== undefined && digestOf(restored) !== from.keyDigest)
+      this.#keys.recordLoss(from);
     const append = (store: PeriodStore, to: Destination, chunk: Uint8Array): void => {
       to.segment ??= store.begin(from);
       to.segment.openIndex().append(chunk);
@@ -161,7 +173,7 @@ export class RequestArchive {
       into: [calls, keys],
       calls: new RecordChunker((chunk) => append(this.#calls, calls, chunk)),
       keyed: new RecordChunker((chunk) => {
-        if (!hasKeys) append(this.#keys, keys, chunk);
+        if (restored === undefined) append(this.#keys, keys, chunk);
       }),
       next: 0,
       offset: 0,

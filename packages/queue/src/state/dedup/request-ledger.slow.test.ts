@@ -45,6 +45,7 @@ function loaded(
 ): { readonly ledger: RequestLedger; readonly isAccepted: boolean } {
   const ledger = new RequestLedger(new UnitTracker(), () => 1_000);
   ledger.decodeHeader(new ByteReader(header));
+  ledger.startArchive();
   const isAccepted = units.every(({ key, bytes }) => {
     const number = Math.floor(key / 8);
     return ledger.loadChunk(number, bytes);

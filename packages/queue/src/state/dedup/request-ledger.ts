@@ -19,6 +19,7 @@ import {
   IDEMPOTENCY_WINDOW_MS,
 } from "../../format/limits.ts";
 import { TrackedUnit, UNIT_KIND, type Unit, type UnitTracker, unitKey } from "../units/units.ts";
+import { KeyDigests } from "./key-digests.ts";
 import { RequestArchive, unlessSafeToRepeat } from "./request-archive.ts";
 
 const CHUNK_BYTES_MAX = 60 * 1024;
@@ -54,6 +55,7 @@ class Period {
   endedAt: number = Number.POSITIVE_INFINITY;
   chunks: Chunk[] = [];
   bytes = 0;
+  keyDigest = 0;
   #records = 0;
   /** Pairs of words: (chunk << 16 | offset) plus 1, where 0 means free; and the first 32 bits of the hash. */
   #table: Uint32Array = new Uint32Array(TABLE_CELLS_MIN * 2);
@@ -93,11 +95,13 @@ class Period {
   /** Indexes the record at `offset` of the chunk with index `chunk`. It supersedes the record of a released key. */
   index(chunk: number, offset: number, hash: Uint8Array): void {
     const reference = chunk * 0x1_0000 + offset + 1;
-    const superseded = isKeyHash(hash) ? this.#cellOf(hash) : -1;
+    const isKey = isKeyHash(hash);
+    const superseded = isKey ? this.#cellOf(hash) : -1;
     if (superseded >= 0) {
       this.#table[superseded * 2] = reference;
       return;
     }
+    if (isKey || isBatchHash(hash)) this.keyDigest = (this.keyDigest + wordAt(hash, 0)) >>> 0;
     this.#records += 1;
     if (this.#records * 4 > (this.#table.length / 2) * 3) this.#grow();
     this.#put(reference, wordAt(hash, 0));
@@ -137,6 +141,8 @@ export class RequestLedger {
   #previous = new Period(0);
   /** Chunks with this unit number or higher belong to the current period. */
   #currentFrom = 0;
+  /** The digests of the periods before `#previous`. */
+  readonly keyDigests: KeyDigests = new KeyDigests();
   /** Keeps the records of commands that must not run twice after the ledger drops them. */
   readonly archive: RequestArchive = new RequestArchive();
 
@@ -237,6 +243,8 @@ export class RequestLedger {
 
   #rotate(now: number): void {
     for (const chunk of this.#previous.chunks) this.#units.remove(chunk);
+    this.keyDigests.add(this.#previous.startedAt, this.#previous.keyDigest);
+    this.keyDigests.expire(now);
     this.#previous = this.#current;
     this.#previous.endedAt = now;
     this.archive.beginArchiving(this.#previous);
@@ -257,14 +265,23 @@ export class RequestLedger {
     writer.u53(RESERVED_HEADER_FIELD);
   }
 
-  /** Reads the output of `encodeHeader`. It must be called before any chunk is loaded. */
+  /** Reads the output of `encodeHeader`. It and `startArchive` must be called before any chunk is loaded. */
   decodeHeader(reader: ByteReader): void {
     this.#previous.startedAt = reader.u48();
     this.#current.startedAt = reader.u48();
     this.#currentFrom = reader.u53();
     if (reader.u53() !== RESERVED_HEADER_FIELD) reader.fail();
     this.#previous.endedAt = this.#current.startedAt;
-    this.archive.startFrom(this.#previous);
+  }
+
+  /** Starts the archive of a loaded checkpoint, once `keyDigests` has been decoded or reset. */
+  startArchive(): void {
+    this.archive.startFrom(this.#previous, this.keyDigests);
+  }
+
+  /** Drops the digests of the keys. The lower feature levels do not store them, so they differ between replicas. */
+  resetKeyDigests(): void {
+    this.keyDigests.reset(this.#previous.startedAt);
   }
 
   /**

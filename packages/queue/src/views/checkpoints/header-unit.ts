@@ -53,6 +53,7 @@ export class HeaderUnit extends TrackedUnit {
     if (version >= RESTORED_HEADER_VERSION) writer.text(core.restoredFrom ?? "");
     if (core.rules.retentionSkipsOutages) core.retentionClock.encode(writer);
     if (core.rules.marksWorkerLeases) writer.u48(core.graceStartMs);
+    if (core.rules.storesKeyDigests) core.requests.keyDigests.encode(writer);
     if (version >= GROUPS_HEADER_VERSION) encodeGroupsHeader(writer, core);
   }
 }
@@ -102,6 +103,9 @@ export function decodeHeader(core: Core, bytes: Uint8Array): boolean {
   if (version >= RESTORED_HEADER_VERSION) core.restoredFrom = reader.text() || undefined;
   if (core.rules.retentionSkipsOutages) core.retentionClock.decode(reader);
   if (core.rules.marksWorkerLeases) core.graceStartMs = reader.u48();
+  if (core.rules.storesKeyDigests) core.requests.keyDigests.decode(reader);
+  else core.requests.resetKeyDigests();
+  core.requests.startArchive();
   if (version >= GROUPS_HEADER_VERSION) decodeGroupsHeader(reader, core);
   core.matchVector = vector?.length === 0 ? undefined : vector;
   const reencoded = new HeaderUnit(core);

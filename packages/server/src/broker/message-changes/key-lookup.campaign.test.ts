@@ -173,6 +173,29 @@ describe.each([1, 3])("a cancellation by key in a queue with %i partitions", (pa
       expect(await cancel(bench, key)).toMatchObject({ outcome: "cancelled" });
   });
 
+  test.each(["restart", "restore"])(
+    "reads no message for an absent key after a %s",
+    async (event) => {
+      let bench = await open();
+      await bench.send("q", [keyed("archived")]);
+      await archiveKeys(bench);
+      const { cluster } = bench;
+      const { node } = cluster;
+      if (event === "restore") {
+        const file = await backUp(cluster);
+        bench = new JobBench(await restoreCluster(file, { nodes: 1, startMs: cluster.nowMs() }));
+      } else {
+        // The node writes the archive's files, and finds them when it replays the log.
+        cluster.advance(10_000);
+        cluster.crash(node);
+        cluster.restart(node);
+        cluster.advanceUntil("every group has a leader", () => cluster.isServing);
+      }
+      expect(await cancel(bench, "absent")).toEqual(AT_ONCE);
+      expect(await cancel(bench, "archived")).toEqual({ outcome: "cancelled", peeks: 0 });
+    },
+  );
+
   test("finds a message from a checkpoint while the archive of its key has not arrived", async () => {
     const bench = await open();
     await bench.send("q", [keyed("restored")]);
