@@ -114,6 +114,51 @@ describe.each([
     expect(await described()).toEqual({ limit, deadLetterExpired: true });
   });
 
+  test("message groups take turns without any setting", async () => {
+    const messages = ["a", "a", "a", "b"].map((groupId) => ({ text: "x", groupId }));
+    await call("send", { messages });
+    const next = async () => first(await call("receive", {}), "messages")["groupId"];
+    expect([await next(), await next(), await next()]).toEqual(["a", "b", "a"]);
+  });
+
+  test("every view of a parent has its counts, and a reschedule can accept incomplete work", async () => {
+    const target = await send({ job: { children: 2 } });
+    const parent = { queue: "q", id: target["messageId"] ?? "", index: 0 };
+    await send({ job: { parent } });
+    const child = first(await call("receive", {}), "messages");
+    expect(child).toMatchObject({ hasParent: true });
+    const heir = { queue: "other", message: { text: "x", job: { inheritsParent: true } } };
+    await call("complete", { receiptHandle: child["receiptHandle"] ?? "", messages: [heir] });
+    fixture.clock.advance(500);
+    const peeked = first(await call("peekMessages", { queue: "other" }), "messages");
+    expect(peeked).toMatchObject({ job: { hasParent: true } });
+    await call("cancelMessage", { queue: "other", messageId: peeked["messageId"] ?? "" });
+    fixture.clock.advance(500);
+    const children = { total: 2, failed: 1, pending: 1, failedIndexes: [0] };
+    expect(await call("getResult", target)).toEqual({ status: "waiting", children });
+    expect(await call("getResult", { messageIds: [parent.id] })).toMatchObject({
+      results: [{ children }],
+    });
+    expect(await call("explainMessage", target)).toMatchObject({
+      reason: "children",
+      job: { children, childrenUnchangedMs: expect.any(String) },
+    });
+    expect(await call("rescheduleMessage", target)).toEqual({
+      error: expect.stringContaining("waiting for its children"),
+    });
+    await call("rescheduleMessage", { ...target, acceptIncomplete: true });
+    expect(await call("receive", { packed: true })).toMatchObject({ messages: [{ children }] });
+    const late = [{ ...parent, index: 1 }, { ...parent, queue: "no spaces" }, { queue: "q" }];
+    const messages = late.map((each) => ({ text: "x", job: { parent: each } }));
+    expect(await call("send", { messages })).toMatchObject({
+      results: [
+        { error: { code: "PARENT_NOT_WAITING" } },
+        { error: { message: expect.stringContaining("parent.queue") } },
+        { error: { message: expect.stringContaining("must have an index") } },
+      ],
+    });
+  });
+
   test("a last attempt after crashes is reported as a suspect that requires a claim", async () => {
     await send({});
     const worker = { claimsLastAttempts: true };

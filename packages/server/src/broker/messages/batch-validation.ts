@@ -25,7 +25,8 @@ export function validateBatch(
   let messageErrors: Map<number, KQueueyError> | undefined;
   messages.forEach((message, at) => {
     const jobError = jobErrorOf(message, attributes);
-    if (fifo !== undefined) batchError ??= jobError;
+    // A parent can end at any time, which must not fail the messages that share a batch with its child.
+    if (fifo !== undefined && message.refusal === undefined) batchError ??= jobError;
     const error =
       jobError ??
       validateMessageSize(message, attributes) ??

@@ -16,7 +16,8 @@ export function validateFifoMessages(
   messages: readonly NewMessage[],
   fifo: NonNullable<QueueAttributes["fifo"]>,
 ): KQueueyError | undefined {
-  for (const { groupId, deduplicationId, delayMs, isKeyOptional } of messages) {
+  for (const { groupId, deduplicationId, delayMs, isKeyOptional, refusal } of messages) {
+    if (refusal !== undefined) continue;
     if (groupId === undefined) {
       return invalid("a message for a FIFO queue must have a group id");
     }

@@ -1,5 +1,6 @@
 /** Conformance rows for job control, which Amazon SQS does not have. */
 import assert from "node:assert/strict";
+import { queryForm } from "../query-form.ts";
 import { assertRejected, attributes, type Behaviour, ok, receive, set } from "./behaviour.ts";
 
 /** Builds the message attributes `kqueuey.NAME`. */
@@ -62,6 +63,96 @@ export const JOBS: readonly Behaviour[] = [
       assert.equal(second["MessageId"], first["MessageId"]);
       const bodies = (await receive(sqs, QueueUrl)).map(({ Body }) => Body);
       assert.deepEqual(bodies, ["first"]);
+    },
+  },
+  {
+    action: "SendMessage",
+    behaviour: "the system attributes `kqueuey.children` and `kqueuey.parent`",
+    service: "`InvalidParameterValue`",
+    ours: "sends [a parent that waits for its children](#parents-and-children)",
+    test: async (sqs) => {
+      const [parents, QueueUrl] = [await sqs.createQueue("parents"), await sqs.createQueue("q")];
+      const parent = { QueueUrl: parents, MessageBody: "parent" };
+      const options = jobOptions({ children: "3" });
+      const misplaced = sqs.call("SendMessage", { ...parent, MessageAttributes: options });
+      await assertRejected(misplaced, "InvalidParameterValue", "in MessageSystemAttributes");
+      const sent = await ok(sqs, "SendMessage", { ...parent, MessageSystemAttributes: options });
+      const child = (index: number) => ({
+        MessageBody: "child",
+        MessageSystemAttributes: jobOptions({
+          parent: `${parents} ${String(sent["MessageId"])} ${index}`,
+        }),
+      });
+      await assertRejected(
+        sqs.call("SendMessage", { QueueUrl, ...child(3) }),
+        "InvalidParameterValue",
+      );
+      const Entries = [0, 1].map((index) => ({ Id: `e${index}`, ...child(index) }));
+      await ok(sqs, "SendMessageBatch", { QueueUrl, Entries });
+      await sqs.query(queryForm("SendMessageBatch", { QueueUrl, Entries }));
+      await sqs.query(queryForm("SendMessage", { QueueUrl, ...child(2) }));
+      const selection = { MessageSystemAttributeNames: ["kqueuey.hasParent"] };
+      const children = await receive(sqs, QueueUrl, selection);
+      assert.deepEqual(
+        children.map(({ Attributes }) => Attributes),
+        Array(3).fill({ "kqueuey.hasParent": "true" }),
+      );
+      for (const { ReceiptHandle } of children) {
+        sqs.clock.advance(500);
+        assert.deepEqual(await receive(sqs, parents), []);
+        await ok(sqs, "DeleteMessage", { QueueUrl, ReceiptHandle });
+      }
+      sqs.clock.advance(500);
+      const [released] = await receive(sqs, parents, {
+        MessageSystemAttributeNames: ["kqueuey.*"],
+      });
+      const { "kqueuey.fencingToken": _, ...counts } = Object(released?.["Attributes"]);
+      assert.deepEqual(counts, {
+        "kqueuey.childrenTotal": "3",
+        "kqueuey.childrenDone": "3",
+        "kqueuey.childrenFailed": "0",
+        "kqueuey.childrenPending": "0",
+      });
+      await assertRejected(
+        sqs.call("SendMessage", { QueueUrl, ...child(3) }),
+        "ResourceNotFoundException",
+        "the parent is not waiting",
+      );
+    },
+  },
+  {
+    action: "SendMessage",
+    behaviour: "the system attribute `kqueuey.inheritsParent`",
+    service: "`InvalidParameterValue`",
+    ours: "with `kqueuey.completes`, the parent waits for the new message instead",
+    test: async (sqs) => {
+      const [parents, QueueUrl] = [await sqs.createQueue("parents"), await sqs.createQueue("q")];
+      const { MessageId } = await ok(sqs, "SendMessage", {
+        QueueUrl: parents,
+        MessageBody: "parent",
+        MessageSystemAttributes: jobOptions({ children: "1", allowFailures: "true" }),
+      });
+      const place = jobOptions({ parent: `parents ${String(MessageId)} 0` });
+      await ok(sqs, "SendMessage", {
+        QueueUrl,
+        MessageBody: "child",
+        MessageSystemAttributes: place,
+      });
+      const MessageSystemAttributes = jobOptions({ inheritsParent: "true" });
+      const heir = { QueueUrl, MessageBody: "heir", MessageSystemAttributes };
+      await assertRejected(sqs.call("SendMessage", heir), "InvalidParameterValue", "follow-up");
+      const completes = `q ${await sqs.receiveHandle(QueueUrl)}`;
+      await ok(sqs, "SendMessage", {
+        ...heir,
+        MessageAttributes: jobOptions({ completes, slot: "s" }),
+      });
+      sqs.clock.advance(500);
+      assert.deepEqual(await receive(sqs, parents), []);
+      await ok(sqs, "DeleteMessage", { QueueUrl, ReceiptHandle: "slot:s" });
+      sqs.clock.advance(500);
+      const selection = { MessageSystemAttributeNames: ["kqueuey.childrenFailedIndexes"] };
+      const [released] = await receive(sqs, parents, selection);
+      assert.deepEqual(released?.["Attributes"], { "kqueuey.childrenFailedIndexes": "0" });
     },
   },
   {

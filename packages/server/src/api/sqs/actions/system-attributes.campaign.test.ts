@@ -1,4 +1,4 @@
-/** Tests the `kqueuey.*` system attributes: the deduplication key, the fencing token and the last error. */
+/** Tests the `kqueuey.*` system attributes: the deduplication key, fan-in, the fencing token and the last error. */
 import { encodeUtf8, must } from "@kqueuey/base";
 import { beforeEach, describe, expect, test } from "vitest";
 import { ok, receive } from "../../../../test/sqs/conformance/behaviour.ts";
@@ -52,6 +52,58 @@ describe.each<[string, (action: string, input: Input) => Promise<SqsReply>]>([
   ["JSON", (action, input) => sqs.call(action, input)],
   ["Query", (action, input) => sqs.query(queryForm(action, input))],
 ])("system attributes over the %s protocol", (_protocol, call) => {
+  test("children in a FIFO queue need no deduplication id, and their parent outlasts the retention period", async () => {
+    await sqs.createQueue("parents", { MessageRetentionPeriod: "60" });
+    await sqs.createQueue("q.fifo", { FifoQueue: "true" });
+    const MessageSystemAttributes = jobOptions({ children: "1" });
+    const parent = {
+      QueueUrl: "parents",
+      MessageBody: "p",
+      DelaySeconds: 0,
+      MessageSystemAttributes,
+    };
+    const sent = await call("SendMessage", parent);
+    // The digest of "kqueuey.children", the type "String" and the value "1", by the rules of Amazon SQS.
+    expect(valuesOf(sent, "MD5OfMessageSystemAttributes")).toEqual([
+      "471c7975290af032c24a58def67a1bfa",
+    ]);
+    const child = (place: string): Input => ({
+      MessageBody: "child",
+      MessageGroupId: "g",
+      MessageSystemAttributes: jobOptions({ parent: `parents ${place}` }),
+    });
+    const place = `${valuesOf(sent, "MessageId")[0]} 0`;
+    const entries = [child(place), child(place), child("no index")];
+    const reply = await call("SendMessageBatch", batch("q.fifo", entries));
+    expect(new Set(valuesOf(reply, "MessageId")).size).toBe(1);
+    expect(valuesOf(reply, "Code")).toEqual(["InvalidParameterValue"]);
+    sqs.clock.advance(120_000);
+    const ReceiptHandle = await sqs.receiveHandle("q.fifo");
+    await ok(sqs, "DeleteMessage", { QueueUrl: "q.fifo", ReceiptHandle });
+    sqs.clock.advance(30_000);
+    const received = await call("ReceiveMessage", {
+      QueueUrl: "parents",
+      AttributeNames: ["kqueuey.*"],
+    });
+    expect(valuesOf(received, "kqueuey.childrenDone")).toEqual(["1"]);
+  });
+
+  test.each([
+    [{ children: "100001" }, "a whole number from 0 to 100000"],
+    [{ children: "-1" }, "a whole number from 0 to 100000"],
+    [{ children: "1", allowFailures: "yes" }, "true or false"],
+    [{ parent: "q id" }, "separated by spaces"],
+    [{ parent: "q id 0" }, "the id of a parent"],
+  ])("the fan-in options %j are refused", async (options, text) => {
+    const MessageSystemAttributes = jobOptions(options);
+    const reply = await call("SendMessage", {
+      QueueUrl: "q",
+      MessageBody: "x",
+      MessageSystemAttributes,
+    });
+    expect([reply.status, reply.text]).toEqual([400, expect.stringContaining(text)]);
+  });
+
   test.each<[string, Record<string, string>, Input]>([
     ["standard", {}, {}],
     ["partitioned", { Partitions: "4" }, {}],
