@@ -37,7 +37,8 @@ export interface ForwardedRequestsDeps {
   readonly stager: Pick<CommandStager, "take">;
   replica(group: GroupId): RoutedReplica | undefined;
   send(to: NodeId, frame: readonly Uint8Array[], urgency: Urgency): boolean;
-  understands(peer: NodeId, feature: string): boolean;
+  /** Returns true if the peer is known to read the self-describing form of inspection results. */
+  readsNamedFields(peer: NodeId): boolean;
   /** Reports the completion of a forwarded request that has a call id. */
   served(call: ServedCall): void;
   /**
@@ -222,7 +223,7 @@ export class ForwardedRequests {
   }
 
   #encodeFor(peer: NodeId, reply: EngineReply): Uint8Array {
-    if (reply.kind === "inspected" && !this.#deps.understands(peer, "named-fields"))
+    if (reply.kind === "inspected" && !this.#deps.readsNamedFields(peer))
       return encodePositionalResult(reply.result);
     return encodeReply(reply);
   }

@@ -60,7 +60,7 @@ class Bench {
           this.sent.push({ to, frame, urgency });
           return true;
         },
-        understands: (_peer, feature) => this.peerFeatures.includes(feature),
+        readsNamedFields: () => this.peerFeatures.includes("named-fields"),
         served: (call) => this.served.push(call),
         released: () => undefined,
       },

@@ -10,7 +10,7 @@ import {
   queueId,
   sequence,
 } from "@kqueuey/queue";
-import { encoded } from "@kqueuey/replica/testing";
+import { decodeFrame, encoded } from "@kqueuey/replica/testing";
 import { describe, expect, test } from "vitest";
 import { encodeCommand } from "../../../queue/test/commands.ts";
 import { GROUP, receiveOf } from "../../../replica/test/engine-inputs.ts";
@@ -127,6 +127,26 @@ describe("the reports of children", () => {
     ).toMatchObject({
       grant: { children: [{ total: 3, done: 3 }] },
     });
+  });
+});
+
+test("a node that has not reported its features since it reconnected sees that a message is a waiting parent", () => {
+  const { cluster, parents } = pipeline();
+  const { id } = cluster.sendParent(parents, 2).lookup;
+  const leaders = [cluster.node, cluster.leaderOf(cluster.home)];
+  const node = must(
+    cluster.nodes.find((each) => !leaders.includes(each)),
+    "a third node",
+  );
+  cluster.delivers = ({ from, to, bytes }) =>
+    from !== node || to !== leaders[1] || decodeFrame(bytes)?.kind !== "features";
+  node.kill();
+  node.start();
+  cluster.pass(1_000);
+  cluster.until(() => node.engine.isMetadataCurrent);
+  const query = { kind: "explain", queueId: parents, id } as const;
+  expect(cluster.call(node, { kind: "inspect", query }, cluster.home)).toMatchObject({
+    result: { message: { view: { job: { waitsForChildren: true, children: { total: 2 } } } } },
   });
 });
 
