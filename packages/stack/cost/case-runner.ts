@@ -57,7 +57,7 @@ export async function runCases({ cases, seed, workers, patch }: RunOptions): Pro
 async function pinnedNode(): Promise<string> {
   const version = (await readFile(join(ROOT, ".nvmrc"), "utf8")).trim();
   if (process.versions.node === version) return process.execPath;
-  const installer = ["--import", "tsx", "test/system/tools/pinned-node.ts"];
+  const installer = ["--conditions=dev", "--import", "tsx", "test/system/tools/pinned-node.ts"];
   try {
     const { stdout } = await execute(process.execPath, installer, { cwd: ROOT });
     return join(stdout.trim(), "node");
