@@ -2,7 +2,14 @@
  * The features and the tutorial's shop on BullMQ. The producers share one connection and the workers another, apart
  * from the blocking connection that each worker opens itself. Finished jobs are removed unless a case needs them.
  */
-import { type Processor, Queue, QueueEvents, UnrecoverableError, Worker } from "bullmq";
+import {
+  FlowProducer,
+  type Processor,
+  Queue,
+  QueueEvents,
+  UnrecoverableError,
+  Worker,
+} from "bullmq";
 import type { Redis } from "ioredis";
 import { connectRedis } from "../drivers/bullmq.ts";
 import type { Target } from "../load-protocol.ts";
@@ -18,7 +25,7 @@ import {
   PADDING,
   PlannedFailure,
 } from "./application.ts";
-import { type Feature, HISTORY_MS, queueNames, RETRY_MS } from "./features.ts";
+import { CHILDREN, type Feature, HISTORY_MS, queueNames, RETRY_MS } from "./features.ts";
 
 /** Creates the applications on a Redis server. */
 export class BullmqApplications implements Applications {
@@ -32,6 +39,7 @@ export class BullmqApplications implements Applications {
   }
 
   async feature(feature: Feature, onFinished: OnFinished): Promise<Application> {
+    if (feature.producer === "fan-out") return this.#flow(feature, onFinished);
     const options = { connection: this.#producers, defaultJobOptions: { removeOnComplete: true } };
     const queues = queueNames(feature).map((name) => new Queue(name, options).setMaxListeners(0));
     const inFlight = feature.attributes?.limit?.inFlight;
@@ -92,11 +100,32 @@ export class BullmqApplications implements Applications {
     });
   }
 
-  #startWorker<Data>({ name }: Queue, handler: Processor<Data>): Worker {
+  #flow(feature: Feature, onFinished: OnFinished): Application {
+    const flows = new FlowProducer({ connection: this.#producers });
+    const [parents, children] = [{ name: "parents" }, { name: "children" }];
+    return {
+      send: (id) => {
+        const job = { name: "job", data: { id, text: PADDING }, opts: { removeOnComplete: true } };
+        return flows.add({
+          ...job,
+          queueName: parents.name,
+          opts: { ...job.opts, ...feature.bullmq?.(id) },
+          children: Array.from({ length: CHILDREN }, () => ({ ...job, queueName: children.name })),
+        });
+      },
+      startWorkers: () =>
+        stopperOf([
+          this.#startWorker(children, () => Promise.resolve()),
+          this.#startLastWorker(parents, onFinished),
+        ]),
+    };
+  }
+
+  #startWorker<Data>({ name }: Pick<Queue, "name">, handler: Processor<Data>): Worker {
     return new Worker(name, handler, { connection: this.#workers, concurrency: CONCURRENCY });
   }
 
-  #startLastWorker(queue: Queue, onFinished: OnFinished): Worker {
+  #startLastWorker(queue: Pick<Queue, "name">, onFinished: OnFinished): Worker {
     return this.#startWorker<{ readonly id: number }>(queue, ({ data }) =>
       Promise.resolve(onFinished(data.id)),
     );

@@ -9,7 +9,7 @@ export interface Feature {
   /** What the handler does. By default it only returns. */
   readonly handler?: "result" | "progress" | "follow-up" | "fail-once" | "fail";
   /** How the producer submits a job, unless it uses `send`. */
-  readonly producer?: "call" | "publish";
+  readonly producer?: "call" | "publish" | "fan-out";
   readonly queues?: number;
   readonly isFifo?: boolean;
   /** A lower limit on unfinished jobs, for a case that would otherwise take many seconds to drain. */
@@ -26,6 +26,9 @@ export const RETRY_MS = 100;
 
 /** How long a queue with a history keeps its finished jobs. */
 export const HISTORY_MS = 86_400_000;
+
+/** The number of children that a parent waits for. */
+export const CHILDREN = 10;
 
 const RESULT_MS = 60_000;
 const noOptions = (): JobsOptions => ({});
@@ -82,6 +85,13 @@ export const FEATURES: readonly Feature[] = [
   { name: "result", title: "Result", handler: "result", options: keepResult, bullmq: keepJob },
   { name: "call", title: "`call`", handler: "result", producer: "call", bullmq: keepJob },
   { name: "follow-up", title: "Follow-up (two jobs)", handler: "follow-up", bullmq: noOptions },
+  {
+    name: "fan-in",
+    title: "Parent with ten children (eleven jobs)",
+    producer: "fan-out",
+    window: 256,
+    bullmq: (job) => ({ jobId: `job-${job}` }),
+  },
   {
     name: "retry",
     title: "One retry",

@@ -20,7 +20,7 @@ import {
   PADDING,
   PlannedFailure,
 } from "./application.ts";
-import { type Feature, HISTORY_MS, queueNames, RETRY_MS } from "./features.ts";
+import { CHILDREN, type Feature, HISTORY_MS, queueNames, RETRY_MS } from "./features.ts";
 
 const FOLLOW_UPS = "follow-ups";
 const WORK_OPTIONS: WorkOptions = {
@@ -40,6 +40,7 @@ export class KqueueyApplications implements Applications {
 
   async feature(feature: Feature, onFinished: OnFinished): Promise<Application> {
     const { producer, attributes = {} } = feature;
+    if (producer === "fan-out") return await this.#fanIn(onFinished);
     const queues = queueNames(feature).map((name) => this.#client.queue<JobData>(name));
     const topic = this.#client.topic<JobData>(feature.name);
     for (const { name } of queues) {
@@ -89,6 +90,26 @@ export class KqueueyApplications implements Applications {
           this.#client.queue<Order>("payments").work(pay, WORK_OPTIONS),
           this.#startLastWorker("invoices", onFinished),
           this.#startLastWorker("customs", onFinished),
+        ]),
+    };
+  }
+
+  async #fanIn(onFinished: OnFinished): Promise<Application> {
+    for (const name of ["parents", "children"]) await this.#client.ensureQueue(name);
+    const parents = this.#client.queue<JobData>("parents");
+    const children = this.#client.queue<JobData>("children");
+    return {
+      send: (id) => {
+        const data = { id, text: PADDING };
+        return this.#client.fanOut({
+          parent: { queue: parents, data, key: `job-${id}` },
+          children: Array.from({ length: CHILDREN }, () => ({ queue: children, data })),
+        });
+      },
+      startWorkers: () =>
+        stopperOf([
+          children.work(() => undefined, WORK_OPTIONS),
+          this.#startLastWorker(parents.name, onFinished),
         ]),
     };
   }
