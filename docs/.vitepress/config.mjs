@@ -13,6 +13,7 @@ const SECTIONS = {
     "guides/workers.md",
     "guides/retries.md",
     "guides/jobs.md",
+    "guides/fan-in.md",
     "guides/rate-limits.md",
     "guides/schedules.md",
     "guides/topics.md",

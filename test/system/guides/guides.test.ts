@@ -108,11 +108,12 @@ describe("the Celery guide", () => {
 });
 
 describe("the Python guide", () => {
-  async function prepare(skip: TestContext["skip"], id: string) {
+  async function prepare(skip: TestContext["skip"], id: string, queues?: readonly string[]) {
     const python = join(requireTool(TOOLS.pythonApp, skip), "bin", "python");
-    const { deployment, key, port } = await deployOrders(skip, id);
+    const { deployment, key, port } = await deployQueues(skip, id, queues);
     const cwd = writeGuideFiles("python.md", {
       "port=8000": `port=${port}`,
+      "port=8001": `port=${port}`,
       "http://127.0.0.1:9324": deployment.url,
       'key_id="any"': `key_id="${id}"`,
       'access_key="any"': `access_key="${key.secret}"`,
@@ -125,7 +126,7 @@ describe("the Python guide", () => {
       deployment.kqueuey(key, "work", "orders", "--post", `http://127.0.0.1:${port}/orders`);
       return start(python, "handler.py");
     };
-    return { deployment, key, cwd, python, start, startHandler };
+    return { deployment, key, port, cwd, python, start, startHandler };
   }
 
   test("a Python program gets its job's result although the node at which it waits is killed", async ({
@@ -150,6 +151,29 @@ describe("the Python guide", () => {
     const sender = deployment.kqueuey(key, "send", "orders", '{"id": 1}', "--wait", "1m");
     await sender.ended();
     expect(sender.stdout.trim()).toBe('{"shipped": 1}');
+  });
+
+  test("a Python parent runs after both stages of its children, although a node is killed", async ({
+    skip,
+  }) => {
+    const boto3 = [join(requireTool(TOOLS.boto3, skip), "bin", "python"), "-W", "ignore"];
+    const queues = ["pages", "translations", "documents"];
+    const { deployment, key, port, python, start } = await prepare(skip, "pipeline", queues);
+    const counts = () =>
+      deployment.asAdmin((client) => Promise.all(queues.map((name) => client.describeQueue(name))));
+    await outputOf(start(...boto3, "document.py"));
+    await deployment.killNodeInUse();
+    await outputOf(start(...boto3, "document.py"));
+    expect(await counts()).toMatchObject([{ available: 3 }, {}, { available: 0, delayed: 1 }]);
+
+    const server = start(python, "pipeline.py");
+    for (const name of queues)
+      deployment.kqueuey(key, "work", name, "--post", `http://127.0.0.1:${port}/${name}`);
+    await server.waitForLine("document report-7 has 3 pages");
+    await outputOf(start(...boto3, "document.py"));
+    const empty = queues.map(() => ({ available: 0, inFlight: 0, delayed: 0 }));
+    await expect.poll(counts, POLLING).toMatchObject(empty);
+    expect(server.output.match(/^document /gm)).toHaveLength(1);
   });
 
   test("a job from a Python transaction is handled after the outbox relay's node is killed", async ({
@@ -185,7 +209,7 @@ test("the Go guide's programs send, receive, handle and dead-letter jobs while t
 }) => {
   // `npm run test:prepare` compiles these programs from the guide's text.
   const cwd = requireTool(TOOLS.goClient, skip);
-  const { deployment, key, port } = await deployOrders(skip, "golang");
+  const { deployment, key, port } = await deployQueues(skip, "golang");
   const env = {
     ...deployment.awsEnv,
     KQUEUEY_ACCESS_KEY: `${key.id}:${key.secret}`,
@@ -220,7 +244,7 @@ test("the Java guide's application sends, handles and retries jobs while its nod
 }) => {
   // `npm run test:prepare` compiles the application from the guide's text.
   const cwd = join(requireTool(TOOLS.javaGuide, skip), "target");
-  const { deployment, key } = await deployOrders(skip, "spring");
+  const { deployment, key } = await deployQueues(skip, "spring");
   await deployment.asAdmin((client) =>
     client.setQueueAttributes("orders", { attempts: 2, visibilityTimeoutMs: 10_000 }),
   );
@@ -261,7 +285,7 @@ test("the Lambda guide's worker runs a handler after the node in use is killed",
   skip,
 }) => {
   const python = join(requireTool(TOOLS.lambdaPython, skip), "bin", "python");
-  const { deployment, key } = await deployOrders(skip, "lambda");
+  const { deployment, key } = await deployQueues(skip, "lambda");
   const handler =
     'def handler(event, context):\n    print("got", event["Records"][0]["body"], flush=True)\n';
   writeFileSync(join(deployment.folder, "app.py"), handler);
@@ -329,13 +353,17 @@ test("the guides' TypeScript programs keep working while each node is killed in 
   await startAll(CALLERS);
 });
 
-/** Prepares the deployment with the queue `orders`, an application's access key and a free port for its handler. */
-async function deployOrders(skip: TestContext["skip"], keyId: string) {
+/** Prepares the deployment with an application's queues, its access key and a free port for its handler. */
+async function deployQueues(
+  skip: TestContext["skip"],
+  keyId: string,
+  queues: readonly string[] = ["orders"],
+) {
   const deployment = await deploy(skip);
-  const key = await deployment.createKey(keyId, "send:orders,receive:orders");
-  await deployment.asAdmin((client) =>
-    client.createQueue("orders", { attributes: { attempts: 5 } }),
-  );
+  const rights = queues.map((name) => `send:${name},receive:${name}`).join();
+  const key = await deployment.createKey(keyId, rights);
+  for (const name of queues)
+    await deployment.asAdmin((client) => client.createQueue(name, { attributes: { attempts: 5 } }));
   const [port = 0] = await freePorts(1);
   return { deployment, key, port };
 }

@@ -24,6 +24,7 @@ export const WORKERS: readonly GuideProgram[] = [
   { page: "guides/topics", queue: "billing", prints: "120" },
   { page: "guides/jobs", queue: "indexing", prints: "indexed draft 3" },
   { page: "guides/jobs", queue: "payments", prints: "shipping parcel-7" },
+  { page: "guides/fan-in", queue: "documents", prints: "document 7 has 3 pages" },
   { page: "guides/rate-limits", queue: "hooks", prints: "delivered order 2" },
   { page: "guides/schedules", queue: "reports" },
 ];

@@ -11,8 +11,6 @@ import type {
 import { simulate } from "../../../../packages/stack/src/cluster/stack-cluster.ts";
 
 interface Recipes {
-  start(children: QueueHandle, parents: QueueHandle, id: string, items: unknown[]): Promise<void>;
-  afterAll(children: QueueHandle, finish: (values: unknown[]) => unknown): MessageHandler;
   workOnTypes(client: ClusterClient, handlers: Map<string, MessageHandler>): Promise<unknown>;
   resumable(queue: QueueHandle, steps: number, run: (step: number) => unknown): MessageHandler;
 }
@@ -20,71 +18,6 @@ interface Recipes {
 const PLAN = { nodes: 3 };
 const QUIET = { onError: () => undefined };
 const recipes = await loadRecipes();
-
-test("a parent runs once with all results, although its sender, the workers and the nodes crash", () =>
-  simulate(PLAN, async (stack) => {
-    const { children, parents } = await createFamily(stack);
-    const [items, finished]: [number[], unknown[]] = [[1, 2, 3, 4, 5, 6], []];
-    const work = (name: string) => {
-      const app = stack.spawn(name);
-      const client = app.client();
-      const own = client.queue<number>("children");
-      own.work(({ data }) => app.sleep(10_000).then(() => data * 2), { concurrency: 2, ...QUIET });
-      const handler = recipes.afterAll(client.queue("children"), (values) => finished.push(values));
-      client.queue("parents").work(handler, QUIET);
-      return app;
-    };
-    const crashing: QueueHandle = Object.create(parents);
-    crashing.send = () => Promise.reject(new Error("crash"));
-    await expect(recipes.start(children, crashing, "r1", items)).rejects.toThrow("crash");
-    const first = work("first");
-    await stack.sleep(12_000);
-    for (const _ of [1, 2]) await recipes.start(children, parents, "r1", items);
-    first.kill();
-    await crashNodes(stack);
-    work("second");
-    await stack.sleep(600_000);
-    expect(finished).toEqual([[2, 4, 6, 8, 10, 12]]);
-  }));
-
-test("a parent is dead-lettered for a dead or unknown child or after its time to live, and can be redriven", () =>
-  simulate({}, async (stack) => {
-    const { client, children, parents } = await createFamily(stack);
-    const finished: unknown[] = [];
-    const errors = async () =>
-      (await client.peekMessages("parents", { state: "dead" })).messages.map(
-        (each) => each.lastError,
-      );
-    parents.work(
-      recipes.afterAll(children, (values) => finished.push(values)),
-      QUIET,
-    );
-    await recipes.start(children, parents, "purged", [1]);
-    await client.purgeQueue("children");
-    await stack.sleep(60_000);
-    expect(await errors()).toEqual([expect.stringMatching(/^child \S+ is unknown$/)]);
-    await client.purgeQueue("parents.dead");
-
-    let isBroken = true;
-    const worker = children.work(() => (isBroken ? Promise.reject(new Error("bad")) : 7), QUIET);
-    await recipes.start(children, parents, "dead", [1]);
-    await stack.sleep(60_000);
-    expect(await errors()).toEqual([expect.stringMatching(/^child \S+ is dead$/)]);
-    isBroken = false;
-    for (const queue of [children, parents]) {
-      const { messages } = await client.peekMessages(queue.name, { state: "dead" });
-      for (const { id } of messages) await queue.redrive(id);
-    }
-    await stack.sleep(60_000);
-    expect(finished).toEqual([[7]]);
-
-    await worker.stop();
-    const shortLived: QueueHandle = Object.create(parents);
-    shortLived.send = (message) => parents.send(Object.assign({}, message, { ttlMs: 30_000 }));
-    await recipes.start(children, shortLived, "unattended", [1]);
-    await stack.sleep(60_000);
-    expect(await errors()).toEqual(["expired"]);
-  }));
 
 test("a slow job type keeps its limit and delays no other type, also after a crash", () =>
   simulate(PLAN, async (stack) => {
@@ -163,13 +96,6 @@ test("a job whose attempts fail within milliseconds continues at the failed step
     await stack.sleep(60_000);
     expect(steps).toEqual([0, 1, 2, 2, 3, 4, 4, 5]);
   }));
-
-async function createFamily(stack: StackCluster) {
-  const client = stack.spawn("sender").client();
-  for (const name of ["children", "parents"])
-    await client.createQueue(name, { attributes: { attempts: 3, deadLetterExpired: true } });
-  return { client, children: client.queue("children"), parents: client.queue("parents") };
-}
 
 async function crashNodes(stack: StackCluster): Promise<void> {
   for (const id of stack.sim.ids) stack.sim.crashAtEffect(id, 1, "power");
