@@ -27,7 +27,7 @@ test("a waiting parent shows its children, and runs only after incomplete work i
   const list = `${cluster.url(1)}/console/queues/assemble/messages`;
   const { page, errors } = await visit(browser, `${list}/${messageId}`);
   const button = (name: string) => page.getByRole("button", { name, exact: true });
-  const panel = page.getByRole("region", { name: "Children" });
+  const panel = page.getByRole("region", { name: "Content" });
   await panel.getByText("2 of 5 done, 1 failed, 2 pending").waitFor();
   await panel.getByText("index 2").waitFor();
   expect(await accessibilityViolations(page)).toEqual([]);

@@ -11,7 +11,7 @@ import { Page } from "../page.tsx";
 import { findMessage } from "./find-message.ts";
 import { MessageActions } from "./message-actions.tsx";
 import { choicesOf } from "./message-choices.ts";
-import { Attempts, Children, Result } from "./outcome-panels.tsx";
+import { Attempts, Result } from "./outcome-panels.tsx";
 import { headlineOf, timelineOf } from "./timeline.ts";
 
 interface MessageProps {
@@ -50,7 +50,6 @@ export function Message({ queue, id }: MessageProps): ReactNode {
   const { explained, message, receivesMax, result, denial } = value;
   const choices = mayChange ? choicesOf(queue, value) : undefined;
   const { blockedBy } = explained;
-  const children = explained.job?.children ?? result?.children;
   return (
     <Page title="Message" breadcrumbs={above}>
       <section className="panel" aria-label="Status">
@@ -74,7 +73,6 @@ export function Message({ queue, id }: MessageProps): ReactNode {
         )}
         {choices !== undefined && <MessageActions id={id} choices={choices} onChange={refresh} />}
       </section>
-      {children !== undefined && <Children counts={children} />}
       {result !== undefined && <Result response={result} />}
       <Attempts
         queue={message?.deadLetterSource ?? queue}

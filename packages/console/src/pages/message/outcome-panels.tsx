@@ -1,34 +1,10 @@
-/** The panels of the message page that show a parent's children, the failed attempts and the result. */
-import { describeChildCounts, describeFailedChildren } from "@kqueuey/client/shared";
-import type { ChildCounts, GetResultResponse } from "@kqueuey/contract";
+/** The panels of the message page that show the failed attempts and the result. */
+import type { GetResultResponse } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { Fact } from "../../components/fact.tsx";
 import { AttemptList, type AttemptListProps } from "../../messages/attempt-list.tsx";
 import { bodyOf } from "../../messages/body-views.ts";
 import { MessageBody } from "../../messages/message-body.tsx";
-
-/** Shows the progress of a parent's children, and which of them have failed. */
-export function Children({ counts }: { readonly counts: ChildCounts }): ReactNode {
-  const failed = describeFailedChildren(counts);
-  return (
-    <section className="panel" aria-labelledby="children">
-      <div className="panel__head">
-        <h2 id="children">Children</h2>
-      </div>
-      <div className="task">
-        <p>{describeChildCounts(counts)}</p>
-        {counts.total > 0 && (
-          <progress max={counts.total} value={counts.done} aria-label="Children done" />
-        )}
-      </div>
-      {failed !== undefined && (
-        <dl className="facts facts--close">
-          <Fact name="Failed">{failed}</Fact>
-        </dl>
-      )}
-    </section>
-  );
-}
 
 /** Lists the error of each failed attempt that the cluster has kept, newest first. */
 export function Attempts(props: AttemptListProps): ReactNode {
