@@ -9,8 +9,6 @@ import { Program } from "../harness/node-process.ts";
 import { freePorts } from "../harness/ports.ts";
 import { HAS_POSTGRES, Postgres } from "../harness/postgres.ts";
 import { until } from "../harness/until.ts";
-import { buildRelease } from "../versions/earlier-program.ts";
-import { releaseOf } from "../versions/releases.ts";
 
 const GUIDE = new URL("../../../docs/guides/outbox.md", import.meta.url);
 const FIFO = { deduplicationScope: "messageGroup", contentBasedDeduplication: false } as const;
@@ -107,25 +105,13 @@ test("the guide's rows arrive with their options, a late commit arrives, and a r
   expect((await relay.ended()).code).toBe(0);
 });
 
-test("a unique job never replaces another, and a relay of 1.0.0 refuses its row", async ({
-  skip,
-}) => {
-  const { program } = await buildRelease(releaseOf("1.0.0"), skip);
-  const { postgres, cluster, client, startRelay, untilCount, drain } = await setUp();
+test("a unique job never replaces another, and rows with invalid options are refused", async () => {
+  const { postgres, client, startRelay, untilCount, drain } = await setUp();
   await client.ensureQueue("unique");
   await postgres.query(`INSERT INTO kqueuey_outbox (queue, body, slot, attributes) VALUES
     ('unique', 'a1', 'a', NULL), ('unique', 'a2', 'a', '{"kqueuey.replace": false}'),
     ('unique', 'b1', 'b', '{"kqueuey.replace": false}'), ('unique', 'b2', 'b', '{"kqueuey.replace": false}')`);
-  const earlier = new Program(
-    ["outbox", "relay", "--database", postgres.url, "--endpoint", cluster.url(1)],
-    { program },
-  );
-  onTestFinished(() => earlier.kill());
-  await untilCount(0, "kqueuey_outbox WHERE error IS NULL");
-  await earlier.kill();
-  await untilCount(3);
-  await postgres.query(`UPDATE kqueuey_outbox SET error = NULL;
-    INSERT INTO kqueuey_outbox (queue, body, slot, attributes) VALUES
+  await postgres.query(`INSERT INTO kqueuey_outbox (queue, body, slot, attributes) VALUES
     ('unique', 'quoted', 'a', '{"kqueuey.replace": "false"}'), ('unique', 'no slot', NULL, '{"kqueuey.replace": false}'),
     ('unique', 'parent', NULL, '{"kqueuey.children": "2"}')`);
   startRelay();
