@@ -21,6 +21,7 @@ test.for([{ ids: [1] }, { ids: [2, 3] }])(
     await using client = createClient({ endpoints: cluster.endpoints, timeoutMs: 60_000 });
     await waitForGroups(client, 3);
     await expectForwarding(cluster);
+    await expectNoParents(cluster);
   },
 );
 
@@ -37,5 +38,16 @@ async function expectForwarding(cluster: Cluster): Promise<void> {
   for (const url of cluster.endpoints) {
     await using caller = createClient({ endpoints: [url], discover: false, timeoutMs: 60_000 });
     expect((await caller.listQueueStats({ omitManaged: true })).queues).toHaveLength(3);
+  }
+}
+
+/** A node of the previous release would ignore the number of children, and deliver the parent at once. */
+async function expectNoParents(cluster: Cluster): Promise<void> {
+  for (const url of cluster.endpoints) {
+    await using caller = createClient({ endpoints: [url], discover: false, timeoutMs: 60_000 });
+    const parent = { queue: "one", body: "parent", key: "k" };
+    const fanOut = caller.fanOut({ parent, children: [{ queue: "two", body: "child" }] });
+    await expect(fanOut).rejects.toMatchObject({ code: "UNSUPPORTED" });
+    expect(await caller.describeQueue("one")).toMatchObject({ available: 0, delayed: 0 });
   }
 }
