@@ -105,7 +105,11 @@ export const JOB_CHECKS: Readonly<Record<string, (fixture: Fixture) => Promise<v
   "a child needs the right to send to the queue of its parent, whether or not that parent exists":
     async (fixture) => {
       const [queue, parents] = [await newQueue(fixture), await newQueue(fixture)];
-      await fixture.makeKey("outsider", [`send,receive:${queue}`, `receive:${parents}`]);
+      await fixture.makeKey("outsider", [
+        `send:${queue}`,
+        `receive:${queue}`,
+        `receive:${parents}`,
+      ]);
       await fixture.makeKey("producer", [`send:${queue}`, `send:${parents}`]);
       const messages = [{ text: "x", job: { children: 1 } }];
       const { results } = await fixture.call("Send", "producer", { queue: parents, messages });

@@ -105,6 +105,14 @@ const MUTANTS: readonly NamedMutant[] = [
     detectedBy: "a follow-up message needs the right to send to its queue",
   },
   {
+    name: "the queue of a child's parent is not authorized",
+    file: "auth/guarded-broker.ts",
+    guard: "parentQueuesOf(messages)",
+    replacement: "[]",
+    detectedBy:
+      "a child needs the right to send to the queue of its parent, whether or not that parent exists",
+  },
+  {
     name: "the right to send covers the messages of other keys",
     file: "auth/own-messages.ts",
     guard: "sender === current.principal",
