@@ -104,6 +104,12 @@ describe("reading entries in slices", () => {
     expect(backlog.takeReads()).toEqual([8 * KIB, 72 * KIB]);
   });
 
+  test("slices that are up to 48 KiB apart are read together", () => {
+    const backlog = knownBacklog();
+    backlog.expectRead([backlog.ref(2), backlog.ref(40), backlog.ref(99)]);
+    expect(backlog.takeReads()).toHaveLength(2);
+  });
+
   test("rows of a batch record are read from slices, singly and together", () => {
     const backlog = new Backlog(() => [0, 1, 2, 3].map((at) => bodies(20, 700, 20 * at)));
     backlog.rotate(0, 2);
