@@ -8,6 +8,7 @@ import { DISK_FAULT_BUGS } from "./catalogue/disk-faults.ts";
 import { ENGINE_INVARIANT_BUGS } from "./catalogue/engine-invariants.ts";
 import { ERASURE_BUGS } from "./catalogue/erasure.ts";
 import { FAIR_BUGS } from "./catalogue/fair.ts";
+import { FAN_IN_BUGS } from "./catalogue/fan-in.ts";
 import { FIFO_BUGS } from "./catalogue/fifo.ts";
 import { JOB_BUGS } from "./catalogue/jobs.ts";
 import { LEADERSHIP_BUGS } from "./catalogue/leadership.ts";
@@ -53,6 +54,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...TRANSIT_BUGS,
   ...RUNNING_JOB_BUGS,
   ...WORKER_LEASE_BUGS,
+  ...FAN_IN_BUGS,
   ...PARTITIONED_JOB_BUGS,
   ...TOPIC_BUGS,
   ...PRODUCER_BUGS,

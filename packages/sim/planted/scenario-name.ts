@@ -40,6 +40,8 @@ export type ScenarioName =
   | "old-layout"
   | "recovered-configuration"
   | "recovered-topic"
+  | "recovered-parents"
+  | "lost-child"
   | "dead-shared-body"
   | "shared-body"
   | "large-messages"

@@ -9,6 +9,7 @@ import { corruptWalMiddle } from "./scenarios/corrupt-wal-middle.ts";
 import { corruptionThenPowerLoss } from "./scenarios/corruption-then-power-loss.ts";
 import { deadSharedBody } from "./scenarios/dead-shared-body.ts";
 import { divergedLeader } from "./scenarios/diverged-leader.ts";
+import { lostChild, recoveredParents } from "./scenarios/fan-in.ts";
 import { figure8 } from "./scenarios/figure-8.ts";
 import { fullThenDrained } from "./scenarios/full-then-drained.ts";
 import { grantWithoutReplica } from "./scenarios/grant-without-replica.ts";
@@ -81,6 +82,8 @@ export const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   "outdated-metadata": outdatedMetadata,
   "recovered-configuration": recoveredConfiguration,
   "recovered-topic": recoveredTopic,
+  "recovered-parents": recoveredParents,
+  "lost-child": lostChild,
   "dead-shared-body": deadSharedBody,
   "shared-body": sharedBody,
   "large-messages": largeMessages,

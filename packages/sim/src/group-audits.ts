@@ -16,6 +16,7 @@ import {
   historyCheckers,
   partitionCheckers,
 } from "./checkers/index.ts";
+import { ChildPlaces } from "./checkers/jobs/child-places.ts";
 import { JobAudits } from "./checkers/jobs/job-audits.ts";
 import { OverdueSchedules } from "./checkers/jobs/overdue-schedules.ts";
 import { AppliedLog, type GroupAudit, type ObservedGroups } from "./checkers/observed-groups.ts";
@@ -48,6 +49,7 @@ export class GroupAudits implements ObservedGroups {
   readonly #byGroup = new Map<GroupId, readonly Checker[]>();
   readonly #global: readonly Checker[];
   readonly #jobs: JobAudits | undefined;
+  readonly #places = new ChildPlaces();
 
   constructor(
     options: CheckerOptions & {
@@ -68,7 +70,9 @@ export class GroupAudits implements ObservedGroups {
       ...(options.hasGroups ? crossGroupCheckers(this) : [new CrossGroupMessages(this)]),
       ...(options.hasPartitions || options.hasJobs || options.hasTopics ? [calm] : []),
       ...(options.hasPartitions ? partitionCheckers(this, calm) : []),
-      ...(options.hasJobs ? [new OverdueSchedules(this, calm, options.hasFullDisks)] : []),
+      ...(options.hasJobs
+        ? [new OverdueSchedules(this, calm, options.hasFullDisks), this.#places]
+        : []),
       ...(options.hasTopics ? [new LaneProgress(this, (group) => deps.isSpared(group))] : []),
     ];
     this.topics = options.hasTopics ? new TopicAudits(this, calm) : undefined;
@@ -92,8 +96,15 @@ export class GroupAudits implements ObservedGroups {
     const own = checkersOfGroup(auditor, { ...this.#options, ...clock });
     this.#byGroup.set(group, own);
     const ofJobs = this.#jobs?.observersOf(group, { auditor, log }) ?? [];
+    const ofPlaces = this.#jobs === undefined ? [] : [this.#places.observerOf(group, auditor)];
     const ofTopics = this.topics?.observersOf(group, { auditor, log }) ?? [];
-    const checkers = [...own, ...ofJobs, ...ofTopics, ...(group === GROUP ? this.#global : [])];
+    const checkers = [
+      ...own,
+      ...ofJobs,
+      ...ofPlaces,
+      ...ofTopics,
+      ...(group === GROUP ? this.#global : []),
+    ];
     const tracer = new ViolationTracer(checkers, (id, violation) => {
       this.cluster.log(id, VIOLATION_PREFIX + describeViolation(violation));
       this.#deps.onViolation(violation);

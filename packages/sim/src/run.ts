@@ -10,6 +10,7 @@ import { hasCrossedBoundary, startBelowBoundary } from "./ageing/boundary-start.
 import { type Evidence, evidenceOf, unfinished, type Violation } from "./checkers/checker.ts";
 import { checkErasure, endedBodies } from "./checkers/erased-bodies.ts";
 import { featuresUsed } from "./checkers/feature-use.ts";
+import { fanInSituations } from "./checkers/jobs/fan-in-situations.ts";
 import { GROUP, SimCluster } from "./cluster/cluster.ts";
 import { groupConfigOf } from "./cluster/node-config.ts";
 import { whyUnsettled } from "./cluster/settled-layout.ts";
@@ -41,7 +42,7 @@ export interface RunResult {
   readonly violations: readonly Violation[];
   /** The features that took effect. See report/mix.ts. */
   readonly features: readonly string[];
-  /** The rare situations of topics that occurred. See checkers/topics/situations.ts. */
+  /** The rare situations of topics and of fan-in that occurred. */
   readonly situations: readonly string[];
   /** The number of messages whose send the cluster acknowledged. */
   readonly acknowledged: number;
@@ -210,7 +211,10 @@ class Run {
       plan: this.#plan,
       violations: [...violations, ...(ofTopics?.violations ?? [])],
       features: featuresOfRun(level, cluster.activeGroups.length, used),
-      situations: ofTopics?.situations ?? [],
+      situations: [
+        ...(ofTopics?.situations ?? []),
+        ...fanInSituations(this.#audits.audits.values()),
+      ],
       acknowledged: this.#workloads.reduce((sum, { acknowledged }) => sum + acknowledged, 0),
       tombstones: this.#workloads.reduce((sum, { tombstones }) => sum + tombstones, 0),
       faults: this.#nemesis.injected,

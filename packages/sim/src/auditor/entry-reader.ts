@@ -14,6 +14,7 @@ import {
 } from "./attribute-reader.ts";
 import { type AuditedRecord, readRecord } from "./body-record.ts";
 import { type GroupCommand, readGroupCommand } from "./group-commands.ts";
+import { type ReportCommand, readReportCommand } from "./jobs/fan-in-commands.ts";
 import { type JobCommand, readJobCommand } from "./jobs/job-commands.ts";
 import { readScheduleCommand, type ScheduleCommand } from "./jobs/schedule-commands.ts";
 import { readFlags } from "./lease-flags.ts";
@@ -136,6 +137,7 @@ export type AuditedCommand =
         | ({ readonly kind: "reserveQueue" } & Reservation)
         | GroupCommand
         | TopicFields
+        | ReportCommand
         | (ScheduleCommand & { readonly kind: "schedule" })
         | (JobCommand & { readonly kind: "job" })
         | {
@@ -298,7 +300,9 @@ function readOther(
   const ofSchedules = readScheduleCommand(kind, { reader, data }, readBody);
   if (ofSchedules !== undefined) return { kind: "schedule", ...common, ...ofSchedules };
   const ofGroups =
-    readGroupCommand(kind, reader, readBody) ?? readTopicCommand(kind, reader, readBody);
+    readGroupCommand(kind, reader, readBody) ??
+    readTopicCommand(kind, reader, readBody) ??
+    readReportCommand(kind, reader);
   return ofGroups === undefined ? readPlain(kind, common, reader) : { ...common, ...ofGroups };
 }
 

@@ -10,7 +10,7 @@ import { JobStore } from "./jobs/job-store.ts";
 import { resumeJob } from "./jobs/moved-jobs.ts";
 import { collides } from "./jobs/unique-rules.ts";
 import type { Moment } from "./model.ts";
-import { type Departure, leave } from "./model.ts";
+import { type Departure, endPlace, leave } from "./model.ts";
 import type { MoveTasks } from "./move-tasks.ts";
 import type { Rules } from "./rules.ts";
 import { divert, settleCopies } from "./topics/lane-rules.ts";
@@ -74,7 +74,9 @@ export class Transfers {
   ): void {
     const waiting = this.#waiting(items);
     for (const each of waiting) {
-      if (!isCopy(each)) this.#settle(each, reason === "lost-body" ? STORED : NO_QUEUE, at);
+      if (isCopy(each)) continue;
+      if (reason === "lost-body") endPlace(each.message, "lost", at);
+      this.#settle(each, reason === "lost-body" ? STORED : NO_QUEUE, at);
     }
     divert(waiting.filter(isCopy), reason, deadLetters, at.index);
   }
@@ -140,7 +142,8 @@ export class Transfers {
     if (job?.followUp !== undefined) {
       const position = this.#rules.messages.length;
       const ageMs = this.#rules.isUniform ? envelope.ageMs : 0;
-      this.#jobStore.store(queue, { id, body, bytes, offset, ageMs, ...job.followUp }, at);
+      const options = { ...job.followUp, place: job.place };
+      this.#jobStore.store(queue, { id, body, bytes, offset, ageMs, ...options }, at);
       const message = this.#rules.messages[position];
       if (message !== undefined) message.isFromOtherGroup = true;
       return;

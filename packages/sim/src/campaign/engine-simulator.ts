@@ -1,4 +1,5 @@
 /** The engine simulator, which `npm run sim` runs. */
+import { FAN_IN_SITUATION_NAMES } from "../checkers/jobs/fan-in-situations.ts";
 import { SITUATION_NAMES } from "../checkers/topics/situations.ts";
 import { type Plan, planOf } from "../plan.ts";
 import { PARTS_WITH_GROUPS } from "../plans/run-kind.ts";
@@ -18,7 +19,7 @@ export const ENGINE_SIMULATOR: Program<Plan> = {
   parts: {
     groups: "data groups (default: seven of ten seeds)",
     partitions: "partitioned queues (default: half of the seeds with data groups)",
-    jobs: "job control (default: three of ten seeds)",
+    jobs: "job control; the flag also counts the situations of fan-in (default: three of ten seeds)",
     topics: "topics; the flag also counts their rare situations (default: three of ten seeds)",
     migration: "a start from old data (default: one of ten seeds)",
     shortage: "too little disk space or memory in a new cluster (default: four of thirty seeds)",
@@ -41,5 +42,8 @@ export const ENGINE_SIMULATOR: Program<Plan> = {
     );
   },
   features: MIX_FEATURES,
-  situationsOf: ({ topics }) => (topics === true ? SITUATION_NAMES : []),
+  situationsOf: ({ jobs, topics }) => [
+    ...(jobs === true ? FAN_IN_SITUATION_NAMES : []),
+    ...(topics === true ? SITUATION_NAMES : []),
+  ],
 };

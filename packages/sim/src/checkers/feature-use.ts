@@ -38,6 +38,10 @@ const FEATURES: Readonly<Record<string, Evidence>> = {
     ),
   "unique slots": ({ allQueues }) =>
     [...allQueues.values()].some(({ jobs }) => jobs.duplicates.length > 0),
+  "parents released by their children": ({ allQueues }) =>
+    [...allQueues.values()].some(({ jobs }) =>
+      [...jobs.parents.values()].some(({ total, end }) => total > 0 && end?.how === "released"),
+    ),
   "message ownership": hasMessage(({ job }) => job?.owner !== undefined),
   "publishes with keys": ({ topics }) =>
     [...topics.all.values()].some(({ publications }) =>

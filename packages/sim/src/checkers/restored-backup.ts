@@ -3,7 +3,7 @@
  * that the model had at its snapshot. The cluster must then settle and complete the transfers between groups that were
  * in progress, without losing or duplicating a message. The messages of the job workload are not counted, because
  * its schedules, slots and times to live add and remove messages in the new cluster. The copies of topics are
- * followed one by one, in topics/restored-copies.ts.
+ * followed one by one, in topics/restored-copies.ts, and waiting parents in jobs/restored-parents.ts.
  */
 
 import { type GroupId, must } from "@kqueuey/base";
@@ -22,6 +22,7 @@ import { RequestIds } from "../workload/request-ids.ts";
 import { SHORTAGE_QUEUE_PREFIX } from "../workload/shortage/shortage-plan.ts";
 import { SUBSCRIBER_PREFIX } from "../workload/topics/topic-plan.ts";
 import type { Checker, Violation } from "./checker.ts";
+import { RestoredParents } from "./jobs/restored-parents.ts";
 import type { ObservedGroups } from "./observed-groups.ts";
 import {
   discardBlockedCopies,
@@ -46,9 +47,10 @@ interface Expected {
   readonly total: number;
   /** How many of those are dead letters in transit that neither queue can take, so that they may be dropped. */
   readonly undeliverable: number;
-  /** The number of messages that are still in an outbox although they have arrived, plus that of the waiting copies. */
+  /** The number of messages that are in an outbox although they have arrived, plus the waiting copies and parents. */
   readonly unsettled: number;
   readonly copies: RestoredCopies;
+  readonly parents: RestoredParents;
 }
 
 /** Starts a cluster from a backup at the end of the run. */
@@ -101,8 +103,9 @@ export class RestoredBackup implements Checker {
     }
     const total = [...latest.values()].filter(({ isPresent }) => isPresent).length;
     const copies = new RestoredCopies(this.#groups.audits, indexes);
-    const unsettled = sum([...counts.values()]) - total + copies.waiting;
-    return { backup, counts, total, undeliverable, unsettled, copies };
+    const parents = new RestoredParents(this.#groups.audits, indexes);
+    const unsettled = sum([...counts.values()]) - total + copies.waiting + parents.waiting;
+    return { backup, counts, total, undeliverable, unsettled, copies, parents };
   }
 
   #deletedQueuesAt(index: number): Set<number> {
@@ -113,7 +116,7 @@ export class RestoredBackup implements Checker {
     );
   }
 
-  #check({ backup, counts, total, undeliverable, copies }: Expected): string | undefined {
+  #check({ backup, counts, total, undeliverable, copies, parents }: Expected): string | undefined {
     const { random, world } = this.#groups.cluster;
     const nodes = random.pick(NODE_COUNTS);
     const first = new FirstStates();
@@ -141,7 +144,10 @@ export class RestoredBackup implements Checker {
     const found = sum(leadingMachines(cluster).map((machine) => messagesOf(machine)));
     const isRight = found <= total && (found >= total - undeliverable || first.mayShrink);
     if (!isRight) return `the restored cluster has ${found} messages, not ${total}`;
-    return copies.findDifference(leadingMachines(cluster), first.hasPendingChanges);
+    const machines = leadingMachines(cluster);
+    return (
+      copies.findDifference(machines, first.hasPendingChanges) ?? parents.findDifference(machines)
+    );
   }
 }
 
@@ -171,7 +177,7 @@ class FirstStates {
   }
 }
 
-/** Runs until the layout has settled and all outboxes are empty. Returns the obstacle if that takes too long. */
+/** Runs until the layout has settled and nothing is in transit. Returns the obstacle if that takes too long. */
 function settle(cluster: SimCluster): string | undefined {
   const ids = new RequestIds(0);
   let why: string | undefined = "it has not started";
@@ -185,6 +191,8 @@ function settle(cluster: SimCluster): string | undefined {
     why = whyUnsettled(cluster);
     const isMoving = leadingMachines(cluster).some(({ transfers }) => !transfers.isIdle);
     if (isMoving) why ??= "messages stay in an outbox";
+    if (leadingMachines(cluster).some(({ unreported }) => !unreported.isEmpty))
+      why ??= "blocks of places stay unreported";
   }
   const broken = leadingMachines(cluster).map((machine) => machine.checkInvariants());
   return why ?? broken.find((what) => what !== undefined);

@@ -106,6 +106,15 @@ export type Operation =
     }
   | { readonly kind: "list"; readonly prefix: string };
 
+/** The places of a parent by state. Those that are neither done nor failed are pending. */
+export interface ChildCounts {
+  readonly total: number;
+  readonly done: number;
+  readonly failed: number;
+  /** The lowest indexes of the failed places, in ascending order. */
+  readonly failedIndexes: readonly number[];
+}
+
 /** A message as a consumer received it. */
 export interface GrantedMessage {
   readonly body: string;
@@ -123,6 +132,10 @@ export interface GrantedMessage {
   /** The cluster times of the grant and of the lease's deadline. */
   readonly grantedAt?: number;
   readonly deadline?: number;
+  /** Set for a parent. */
+  readonly children?: ChildCounts | undefined;
+  /** Set if the message holds a place in a parent. */
+  readonly hasPlace?: true;
 }
 
 /** The result for one receipt. */
@@ -158,7 +171,14 @@ export type ClientResponse =
   | { readonly kind: "done"; readonly changed: boolean }
   /** The result of a command of job control, and the ids of the messages that it has sent. */
   | { readonly kind: "job"; readonly result: string; readonly messageIds: readonly MessageId[] }
-  | ({ readonly kind: "result"; readonly owner?: string | undefined } & MessageStatus)
+  | ({
+      readonly kind: "result";
+      readonly owner?: string | undefined;
+      /** Set for a parent. */
+      readonly children?: ChildCounts | undefined;
+      /** Set if the response has the address of a waiting parent. */
+      readonly isWaitingParent?: true;
+    } & MessageStatus)
   /** The progress of a move task. */
   | { readonly kind: "task"; readonly moved: number }
   | {

@@ -15,7 +15,7 @@ export interface Tally {
   readonly steps: number;
   /** The number of plans in which each feature took effect. */
   readonly features: Readonly<Record<string, number>>;
-  /** The number of plans in which each rare situation of topics occurred. */
+  /** The number of plans in which each rare situation occurred. */
   readonly situations: Readonly<Record<string, number>>;
 }
 

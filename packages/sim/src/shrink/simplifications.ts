@@ -7,6 +7,7 @@ import { TRUE_CLOCK } from "../cluster/clocks.ts";
 import { HEALTHY_NETWORK } from "../cluster/network.ts";
 import type { Fault, Victim } from "../faults/fault.ts";
 import type { Plan } from "../plan.ts";
+import type { FanInPlan } from "../workload/jobs/fan-in-plan.ts";
 import type { FairPlan, FifoPlan, WorkloadPlan, WorkloadRates } from "../workload/plan.ts";
 import type { TopicsPlan } from "../workload/topics/topic-plan.ts";
 
@@ -187,13 +188,25 @@ function simplerJobs({ jobs: workload, ...plan }: Plan): Plan[] {
   const withoutRate = Object.keys(clients.rates).map((name) => ({
     jobs: { ...clients, rates: { ...clients.rates, [name]: 0 } },
   }));
-  const own = [{ jobs: { ...clients, operators: 0 } }, { jobs: { ...clients, schedules: 0 } }];
+  const own = [
+    { jobs: { ...clients, operators: 0 } },
+    { jobs: { ...clients, schedules: 0 } },
+    ...simplerFanIn(clients.fanIn).map((fanIn) => ({ jobs: { ...clients, fanIn } })),
+  ];
   const simpler = [
     ...changes(asOnly, [...own, ...withoutRate]),
     ...fewerClients(asOnly),
     ...lowerRates(asOnly),
   ];
   return [plan, ...simpler.map((each) => ({ ...plan, jobs: each.workload }))];
+}
+
+/** Removes fan-in, or its wide parent, or its second producer, or turns off one of its uses. */
+function simplerFanIn(plan: FanInPlan | undefined): (FanInPlan | undefined)[] {
+  if (plan === undefined) return [];
+  const rates = Object.keys(plan.rates).map((name) => ({ ...plan.rates, [name]: 0 }));
+  const parts = [{ wideChildren: 0 }, { producers: 1 }, ...rates.map((each) => ({ rates: each }))];
+  return [undefined, ...parts.map((part) => ({ ...plan, ...part }))];
 }
 
 /** Removes the topic workload, or one of its topics, subscribers, changes or optional behaviours. */

@@ -87,6 +87,8 @@ export interface HeldReceipt {
   readonly body: string;
   readonly sequence: number;
   readonly token: number;
+  /** Set if the message holds a place in a parent. */
+  readonly hasPlace?: true | undefined;
 }
 
 /** A receipt with the arguments of the call that acknowledges its message or changes its lease. */

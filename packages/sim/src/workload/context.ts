@@ -107,6 +107,10 @@ export class WorkloadContext {
     return this.plan.hasClaims === true && this.level >= firstLevelWith("countsInterruptions");
   }
 
+  get allowsFanIn(): boolean {
+    return this.plan.jobs?.fanIn !== undefined && this.level >= firstLevelWith("hasFanIn");
+  }
+
   get allowsPartitions(): boolean {
     return this.level >= PARTITIONS_LEVEL;
   }

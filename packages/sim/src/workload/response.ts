@@ -1,6 +1,13 @@
 /** Converts the engine's replies into the responses that the client history records. */
 import { decodeUtf8 } from "@kqueuey/base";
-import type { BodyRecord, GrantedOutcome, Outcome, QueueView, StoredMessage } from "@kqueuey/queue";
+import type {
+  BodyRecord,
+  GrantedOutcome,
+  Outcome,
+  QueueView,
+  ResultView,
+  StoredMessage,
+} from "@kqueuey/queue";
 import { decodeBodyRecord, expandRecords, isIntactBodyRecord } from "@kqueuey/queue";
 import type { EngineReply, Granted } from "@kqueuey/replica";
 import { crc32 } from "../digests.ts";
@@ -50,11 +57,10 @@ export function responseOf(reply: EngineReply, triedBefore: boolean): ClientResp
       const ids = reply.messages.map((each) => idOf(each.original ?? each));
       return { kind: "sent", messageIds: ids };
     }
-    case "result": {
-      if (reply.result === undefined) return { kind: "rejected", reason: "queue-not-found" };
-      const { status, value, progress, failure, owner } = reply.result;
-      return { kind: "result", status, value: decodeUtf8(value) ?? "", progress, failure, owner };
-    }
+    case "result":
+      return reply.result === undefined
+        ? { kind: "rejected", reason: "queue-not-found" }
+        : resultResponse(reply.result);
     case "results":
     case "tasks":
     case "watched":
@@ -69,6 +75,20 @@ export function responseOf(reply: EngineReply, triedBefore: boolean): ClientResp
     case "not-leader":
       return { kind: "unknown" };
   }
+}
+
+function resultResponse(result: ResultView): ClientResponse {
+  const { status, value, progress, failure, owner, children, waitingAt } = result;
+  return {
+    kind: "result",
+    status,
+    value: decodeUtf8(value) ?? "",
+    progress,
+    failure,
+    owner,
+    ...(children && { children }),
+    ...(waitingAt && { isWaitingParent: true }),
+  };
 }
 
 function responseOfOutcome(outcome: Exclude<Outcome, GrantedOutcome>): ClientResponse {
@@ -139,6 +159,8 @@ function messagesOf(grant: GrantedOutcome, records: readonly Uint8Array[]): Gran
       // A replayed response carries the time of the retry, not of the grant.
       ...(grant.replayed ? {} : { grantedAt: grant.nowMs }),
       deadline: grant.deadlines[i] ?? 0,
+      ...(grant.children && { children: grant.children[i] }),
+      ...(grant.hasPlace?.[i] === 1 && { hasPlace: true }),
     };
   });
 }

@@ -238,5 +238,6 @@ export function receiptsOf(
     body: message.body,
     sequence: must(grant.sequences[i], "a sequence for each message"),
     token: message.token,
+    hasPlace: message.hasPlace,
   }));
 }

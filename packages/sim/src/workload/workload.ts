@@ -9,6 +9,7 @@ import { History } from "../history/history.ts";
 import { Administrator } from "./administrator.ts";
 import { ClientDriver } from "./client-driver.ts";
 import { type Client, WorkloadContext } from "./context.ts";
+import { startFanInClients } from "./fan-in/fan-in-clients.ts";
 import { startJobClients } from "./jobs/job-clients.ts";
 import { Mover } from "./mover.ts";
 import { Partitioner } from "./partitioner.ts";
@@ -20,6 +21,11 @@ import { RequestIds } from "./request-ids.ts";
 import { Sender } from "./sender.ts";
 import { Worker } from "./worker.ts";
 
+/** A client that counts its confirmed messages. */
+interface Acknowledged {
+  readonly acknowledged: number;
+}
+
 const DRAINERS_PER_QUEUE = 3;
 
 /** Controls the clients through the phases of a run: queue creation, load and drain. */
@@ -28,7 +34,7 @@ export class Workload {
   readonly #context: WorkloadContext;
   readonly #random: Prng;
   readonly #senders: Sender[] = [];
-  #jobSenders: readonly { readonly acknowledged: number }[] = [];
+  #jobSenders: readonly Acknowledged[] = [];
   readonly #workers: Worker[] = [];
   #clients = 0;
   #seen:
@@ -62,7 +68,11 @@ export class Workload {
     context.isSending = true;
     context.isWellBehaved = false;
     if (jobs === undefined) this.#startSendersAndWorkers();
-    else this.#jobSenders = startJobClients(context, jobs, () => this.#newClient());
+    else {
+      this.#jobSenders = [startJobClients, startFanInClients].flatMap<Acknowledged>((start) =>
+        start(context, jobs, () => this.#newClient()),
+      );
+    }
     for (let i = 0; i < readers; i++) new Reader(context, this.#newClient()).run();
     for (let i = 0; i < administrators; i++) new Administrator(context, this.#newClient()).run();
     for (let i = 0; i < movers; i++) new Mover(context, this.#newClient()).run();
@@ -116,6 +126,7 @@ export class Workload {
     const isEmpty =
       !hasRemnants &&
       !hasRuns &&
+      machine.unreported.isEmpty &&
       unfinishedManagedQueues(machine).length === 0 &&
       [...queues, ...temporary].every((queue) => {
         if (queue.jobs !== undefined && (machine.jobs.counts(queue.id)?.schedules ?? 0) > 0)

@@ -11,6 +11,7 @@ import {
   historyCheckers,
   partitionCheckers,
 } from "../../src/checkers/index.ts";
+import { ChildPlaces } from "../../src/checkers/jobs/child-places.ts";
 import { FinishedHistory } from "../../src/checkers/jobs/history.ts";
 import { JOB_CHECKS } from "../../src/checkers/jobs/job-audits.ts";
 import { JobState } from "../../src/checkers/jobs/job-state.ts";
@@ -63,6 +64,7 @@ describe("checker documentation", () => {
     new JobState(new Auditor()),
     new FinishedHistory(new Auditor()),
     new OverdueSchedules(groups, new CalmPeriods(groups, () => true)),
+    new ChildPlaces(),
     ...JOB_CHECKS,
   ].map((checker) => checker.name);
 

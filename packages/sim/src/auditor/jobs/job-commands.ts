@@ -3,6 +3,7 @@ import { type ByteReader, decodeUtf8, must, toHex } from "@kqueuey/base";
 import { longMs } from "../attribute-reader.ts";
 import { readFlags } from "../lease-flags.ts";
 import type { LocatedBody } from "../located-body.ts";
+import { type FanInOptions, readFanInOptions, readShippedFanIn } from "./fan-in-commands.ts";
 
 /** The priorities in the order of delivery. */
 export const PRIORITIES = ["high", "normal", "low"] as const;
@@ -10,7 +11,7 @@ export const PRIORITIES = ["high", "normal", "low"] as const;
 export type Priority = (typeof PRIORITIES)[number];
 
 /** The options of a new message. A number that is 0 and a text that is empty do not apply. */
-export interface SendOptions {
+export interface SendOptions extends FanInOptions {
   /** Undefined means that the queue's default delay applies. */
   readonly delayMs: number | undefined;
   readonly retainsFromDue: boolean;
@@ -39,7 +40,7 @@ export interface FailedAttempt {
 }
 
 /** The job record that travels with a message to another Raft group. */
-export interface ShippedJob {
+export interface ShippedJob extends Pick<FanInOptions, "place" | "children"> {
   readonly ttlMs?: number;
   readonly isUnique?: boolean;
   readonly movedSlot?: { readonly name: string; readonly leftAtMs: number };
@@ -94,6 +95,7 @@ export interface MessageChange {
   readonly delayMs: number;
   readonly retainsFromDue: boolean;
   readonly includesRunning: boolean;
+  readonly acceptsIncomplete: boolean;
   readonly message: number | string;
 }
 
@@ -139,6 +141,8 @@ const HAS_FIELDS = 4;
 /** These mark a unique message in the priority of its job record and in that of its options. */
 const UNIQUE_RECORD = 0x80;
 const UNIQUE_OPTION = 0x20;
+/** Added to the priority of options if those of fan-in follow. */
+const FAN_IN_OPTION = 0x08;
 const MOVED_SLOT = 2;
 /** Added to the time for which a result is kept if its owner follows. */
 const HAS_OWNER = 0x8000_0000;
@@ -176,7 +180,7 @@ export function readJobCommand(
     }
     case 42: {
       const byte = reader.u8();
-      const action = must(MESSAGE_ACTIONS[byte % 64], "a known action");
+      const action = must(MESSAGE_ACTIONS[byte % 32], "a known action");
       const retainsFromDue = byte >= 128;
       const delayMs = retainsFromDue ? reader.u48() : reader.u32();
       const message = reader.u8() === 1 ? reader.text() : reader.u48();
@@ -186,6 +190,7 @@ export function readJobCommand(
         delayMs,
         retainsFromDue,
         includesRunning: (byte & 64) !== 0,
+        acceptsIncomplete: (byte & 32) !== 0,
         message,
       };
     }
@@ -246,13 +251,14 @@ export function readShippedJob(reader: ByteReader): ShippedJob {
     return { number: stored % 2 ** 31, failure: reader.text(), isBeforeRedrive: stored >= 2 ** 31 };
   });
   const isUnique = first >= UNIQUE_RECORD;
-  const job = { priority, isUnique, ttlMs, keepResultMs, owner, attempts, followUp: undefined };
+  const kept = { priority, keepResultMs, attempts, ...readShippedFanIn(reader) };
+  const job = { isUnique, ttlMs, owner, followUp: undefined, ...kept };
   const tag = reader.u8();
   if (tag === 0) return job;
   if (tag === MOVED_SLOT)
     return { movedSlot: { name: reader.text(), leftAtMs: reader.u48() }, ...job };
   reader.skip(1);
-  return { priority, keepResultMs, attempts, followUp: readOptions(reader) };
+  return { followUp: readOptions(reader), ...kept };
 }
 
 /** Decodes the options of a message. */
@@ -275,10 +281,13 @@ export function readOptions(reader: ByteReader): SendOptions {
   };
 }
 
-function readPriority(reader: ByteReader): Pick<SendOptions, "priority" | "isUnique"> {
+function readPriority(
+  reader: ByteReader,
+): Pick<SendOptions, "priority" | "isUnique"> & FanInOptions {
   const byte = reader.u8();
-  const priority = must(PRIORITIES[byte & ~UNIQUE_OPTION], "a known priority");
-  return { priority, isUnique: byte >= UNIQUE_OPTION };
+  const priority = must(PRIORITIES[byte & ~(UNIQUE_OPTION | FAN_IN_OPTION)], "a known priority");
+  const fanIn = (byte & FAN_IN_OPTION) !== 0 && readFanInOptions(reader);
+  return { priority, isUnique: byte >= UNIQUE_OPTION, ...fanIn };
 }
 
 function readResultOptions(reader: ByteReader): Pick<SendOptions, "keepResultMs" | "owner"> {

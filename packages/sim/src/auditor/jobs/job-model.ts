@@ -1,6 +1,7 @@
 /** The auditor's model of what job control adds to messages and queues, and the records that the checkers read. */
 
 import type { MessageId, MessageStatus } from "../../history/event.ts";
+import type { Ending, Parent, Place } from "./fan-in-model.ts";
 import { HistoryModel } from "./history-model.ts";
 import type { FailedAttempt, Priority, RunOffer } from "./job-commands.ts";
 
@@ -26,6 +27,10 @@ export interface Job {
   /** Set if the message was cancelled, or acknowledged by an earlier delivery, during its current lease. */
   readonly endsAs?: "cancelled" | "tombstoned";
   readonly attempts: readonly FailedAttempt[];
+  /** Set for a child or an heir. */
+  readonly place?: Place | undefined;
+  /** The number of places of a parent. It stays set after the release. */
+  readonly children?: number | undefined;
 }
 
 /** A period of cluster time, without its end. */
@@ -109,6 +114,10 @@ export class QueueJobs {
   readonly duplicates: Duplicate[] = [];
   readonly availability: Availability[] = [];
   readonly history: HistoryModel = new HistoryModel();
+  /** Every parent that was sent to the queue, by its sequence number. */
+  readonly parents: Map<number, Parent> = new Map();
+  /** The endings of the messages that held a place, in log order. */
+  readonly endings: Ending[] = [];
 
   /** Whether a message group is held, or has a token bucket that is not full, at the cluster time `now`. */
   remembers(group: string, now: number): boolean {
@@ -121,9 +130,10 @@ export class QueueJobs {
 export function jobFor(options: Partial<Job>): Job | undefined {
   const { priority = "normal", ttlMs = 0, keepResultMs = 0, slot = "", attempts = [] } = options;
   const isPlain = priority === "normal" && ttlMs + keepResultMs + attempts.length === 0;
-  if (isPlain && slot === "") return undefined;
-  const { owner, isUnique } = options;
-  return { ...PLAIN_JOB, priority, ttlMs, keepResultMs, owner, slot, isUnique, attempts };
+  const { owner, isUnique, place, children } = options;
+  if (isPlain && slot === "" && (place ?? children) === undefined) return undefined;
+  const job = { ...PLAIN_JOB, priority, ttlMs, keepResultMs, owner, slot, isUnique, attempts };
+  return { place, children, ...job };
 }
 
 /** Returns what a message keeps when it moves to another queue. */

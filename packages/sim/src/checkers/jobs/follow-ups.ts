@@ -12,6 +12,7 @@ export const followUps: JobCheck = {
   promise: "follow-up messages exist exactly once if and only if the acknowledgement took effect",
   *check({ queues }) {
     const records = queues.flatMap((queue) => queue.records);
+    const deleted = new Set(queues.flatMap(({ auditor }) => [...auditor.rules.deleted]));
     const all = queues.flatMap(({ model }) => model.jobs.followUps);
     // A rejected acknowledgement may be repeated, and take effect then.
     const effective = new Set(all.filter(({ id }) => id !== undefined).map(({ body }) => body));
@@ -26,17 +27,22 @@ export const followUps: JobCheck = {
       if (!effective.has(body)) {
         if (stored > 0) yield `${body} was stored although its acknowledgement had no effect`;
       } else if (stored > 1 + retries) yield `${body} was stored ${stored - retries} times`;
-      else if (stored === 0 && !own.some((each) => isUnobservable(each, target)))
+      else if (stored === 0 && !own.some((each) => isUnobservable(each, target, deleted)))
         yield `${body} was never stored although its acknowledgement took effect`;
     }
   },
 };
 
-/** Whether the message is still in the outbox, was purged by its target, or was removed by the entry that stored it. */
+/**
+ * Whether the message is still in the outbox, was purged by its target, has a deleted target, or was removed by the
+ * entry that stored it.
+ */
 function isUnobservable(
   { state, arrivedAt, leftAt, fate, queue }: Message,
   target: number,
+  deleted: ReadonlySet<number>,
 ): boolean {
+  if (fate === "deleted" && deleted.has(target)) return true;
   if (fate === "purged" && queue.publicId === target) return true;
   return state === "outbox" || arrivedAt === leftAt;
 }

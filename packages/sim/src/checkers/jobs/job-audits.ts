@@ -22,6 +22,7 @@ import { JobState } from "./job-state.ts";
 import { limitStalls } from "./limit-stalls.ts";
 import { maximumLength } from "./maximum-length.ts";
 import { ownership } from "./ownership.ts";
+import { parentRelease } from "./parent-release.ts";
 import { partitionedJobs } from "./partitioned-jobs.ts";
 import { pendingRuns } from "./pending-runs.ts";
 import { priorityOrder } from "./priority-order.ts";
@@ -48,6 +49,7 @@ export const JOB_CHECKS: readonly JobCheck[] = [
   results,
   ownership,
   partitionedJobs,
+  parentRelease,
 ];
 
 interface AuditedGroup extends GroupAudit {

@@ -8,11 +8,13 @@ import { type MessageView, type QueueMachine, queueId } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";
 import type { Auditor } from "../../auditor/auditor.ts";
 import { readRecord } from "../../auditor/body-record.ts";
+import { describeCounts } from "../../auditor/jobs/fan-in-model.ts";
 import { PLAIN_JOB } from "../../auditor/jobs/job-model.ts";
 import { isSuccessor } from "../../auditor/jobs/job-rules.ts";
 import { isWaitingFollowUp } from "../../auditor/jobs/job-store.ts";
-import type { Attributes, Message } from "../../auditor/model.ts";
+import { type Attributes, type Message, waitingParentOf } from "../../auditor/model.ts";
 import { isRow, messageOfRow } from "../../auditor/stored-batch.ts";
+import type { ChildCounts } from "../../history/event.ts";
 import { JOB_QUEUE_PREFIX } from "../../workload/jobs/job-plan.ts";
 import { messageIdOf } from "../../workload/response.ts";
 import type { Checker, Violation } from "../checker.ts";
@@ -107,21 +109,35 @@ function describeView(view: MessageView): string {
   return (
     `#${sequence} ${idOf(view)} from ${entry}+${offset}, ${state} until ${untilMs}, ` +
     `received ${receiveCount} times, failure "${failure}", expiry ${job.expiresAt}, ` +
-    `result ${job.keepsResult}, ${describeJob(job)}`
+    `result ${job.keepsResult}, ${describeJob(job)}, ` +
+    describeFanIn(
+      view.job?.hasPlace === true,
+      view.job?.children?.total,
+      view.job?.waitsForChildren && view.job.children,
+    )
   );
 }
 
 function describeMessage(message: Message): string {
   const { sequence, id, state, count, failure, entry, offset } = message;
   const job = message.job ?? PLAIN_JOB;
-  const deadline = state === "delayed" || state === "leased" ? message.visibleAt : 0;
+  const counts = waitingParentOf(message)?.progress.at(-1)?.counts;
+  const hasDeadline = (state === "delayed" && counts === undefined) || state === "leased";
+  const deadline = hasDeadline ? message.visibleAt : 0;
   const untilMs = state === "delayed" && isSuccessor(message) ? job.dueAt : deadline;
   const expiresAt = state === "outbox" ? 0 : message.expiresAt;
   return (
     `#${sequence} ${id} from ${entry}+${offset}, ${STATE_NAMES[state]} until ${untilMs}, ` +
     `received ${count} times, failure "${failure}", expiry ${expiresAt}, ` +
-    `result ${job.keepResultMs > 0}, ${describeJob(job)}`
+    `result ${job.keepResultMs > 0}, ${describeJob(job)}, ` +
+    describeFanIn(job.place !== undefined, job.children, counts)
   );
+}
+
+/** `counts` is set only for a waiting parent. `parent-release` checks the counts of a released one. */
+function describeFanIn(hasPlace: boolean, total = -1, counts?: ChildCounts): string {
+  const released = total < 0 ? "no parent" : `a released parent of ${total}`;
+  return `place ${hasPlace}, ${counts === undefined ? released : `waiting with ${describeCounts(counts)}`}`;
 }
 
 function describeJob(

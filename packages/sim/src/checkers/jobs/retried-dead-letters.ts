@@ -1,6 +1,6 @@
 /**
  * Checks that every retry or redrive of a dead letter brings it back to its source exactly once, and that nothing else
- * does. The job workload deletes no queues.
+ * but a move task does. The job workload deletes no queue that has dead letters.
  */
 import type { Message } from "../../auditor/model.ts";
 import { countBy, type JobCheck } from "./job-facts.ts";
@@ -10,8 +10,9 @@ export const retriedDeadLetters: JobCheck = {
   name: "retried-dead-letters",
   promise: "a retried dead letter returns exactly once",
   *check({ queues }) {
-    const deadLetters = queues.flatMap(({ records }) => records).filter(({ source }) => source > 0);
-    const retried = deadLetters.filter(isRetried);
+    const all = queues.flatMap(({ records }) => records);
+    const deadLetters = all.filter(({ source }) => source > 0);
+    const retried = all.filter((each) => (each.source > 0 ? isRetried(each) : isMovedByTask(each)));
     const started = countBy(retried, ({ id }) => id);
     const finished = countBy(
       retried.filter(({ fate }) => fate !== undefined),
@@ -19,14 +20,12 @@ export const retriedDeadLetters: JobCheck = {
     );
     // No snapshot shows a message that was purged, or replaced in its slot, by the entry that stored it.
     const unseen = countBy(
-      queues
-        .flatMap(({ records }) => records)
-        .filter(
-          (each) =>
-            each.source === 0 &&
-            (each.fate === "purged" || each.fate === "replaced") &&
-            each.arrivedAt === each.leftAt,
-        ),
+      all.filter(
+        (each) =>
+          each.source === 0 &&
+          (each.fate === "purged" || each.fate === "replaced") &&
+          each.arrivedAt === each.leftAt,
+      ),
       ({ id }) => id,
     );
     // A replacement in a slot takes over a position, so a position alone does not identify a message.
@@ -46,6 +45,12 @@ export const retriedDeadLetters: JobCheck = {
     }
   },
 };
+
+function isMovedByTask({ fate, departures }: Message): boolean {
+  if (departures.some(({ purpose, state }) => purpose === "move" && state === "stored"))
+    return true;
+  return fate === "moved" && departures[0]?.purpose !== "follow-up";
+}
 
 function isRetried({ fate, departures }: Message): boolean {
   // A redriven message can be purged in the dead-letter queue after its source has stored it.

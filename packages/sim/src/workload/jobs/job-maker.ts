@@ -5,6 +5,9 @@ import type { Client, WorkloadContext } from "../context.ts";
 import type { JobRates } from "./job-plan.ts";
 import type { NewJob } from "./job-requests.ts";
 
+type Origin = "send" | "follow-up" | "tick";
+type MakerRates = JobRates & { readonly delayed: number };
+
 /** The names of the slots. They are few, so that sends meet waiting and in-flight messages. */
 export const SLOTS: readonly string[] = ["s1", "s2", "s3"];
 /** The delays of new, released and rescheduled messages. */
@@ -20,29 +23,37 @@ const KEEP_RESULT_MS = [200, 2_000];
 export class JobMaker {
   readonly #context: WorkloadContext;
   readonly #client: Client;
-  readonly #rates: JobRates & { readonly delayed: number };
+  readonly #rates: MakerRates;
   #made = 0;
 
-  constructor(
-    context: WorkloadContext,
-    client: Client,
-    rates: JobRates & { readonly delayed: number },
-  ) {
+  constructor(context: WorkloadContext, client: Client, rates: MakerRates) {
     this.#context = context;
     this.#client = client;
     this.#rates = rates;
   }
 
   /** Draws options that the broker would accept for the queue. */
-  make(queue: KnownQueue, origin: "send" | "follow-up" | "tick"): NewJob {
+  make(queue: KnownQueue, origin: Origin): NewJob {
+    return this.#make(queue, origin, this.#rates);
+  }
+
+  /** Makes a message that may hold a place, and is therefore not unique. */
+  makeChild(queue: KnownQueue, origin: Origin): NewJob {
+    return this.#make(queue, origin, { ...this.#rates, unique: 0 });
+  }
+
+  makeWithoutSlot(queue: KnownQueue, origin: Origin): NewJob {
+    return this.#make(queue, origin, { ...this.#rates, slot: 0 });
+  }
+
+  #make(queue: KnownQueue, origin: Origin, rates: MakerRates): NewJob {
     const { random, number } = this.#client;
-    const rates = this.#rates;
     const draw = <Value>(rate: number, values: readonly Value[]): Value | undefined =>
       random.chance(rate, 10_000) ? random.pick(values) : undefined;
-    const { groups = 0, isPartitionable = false } = queue.jobs ?? {};
+    const { groups = 0, isPartitionable = false, isTemporary = false } = queue.jobs ?? {};
     const isStandard = queue.fifo === undefined;
     const drawn = random.between(isStandard ? 0 : 1, groups);
-    const slot = isStandard ? draw(rates.slot, SLOTS) : undefined;
+    const slot = isStandard && !isTemporary ? draw(rates.slot, SLOTS) : undefined;
     // A partitioned queue with group limits requires each slot to stay in one message group.
     const groupNumber =
       isPartitionable && slot !== undefined ? Math.min(groups, SLOTS.indexOf(slot)) : drawn;

@@ -3,32 +3,27 @@
  * changes their job attributes. It finds its messages by peeking at the leaders, so a message may have changed by the
  * time the command arrives.
  */
-import { encodeRemoveMessages, firstLevelWith, type Removal, TASK_ID_BYTES } from "@kqueuey/queue";
+import { encodeRemoveMessages, firstLevelWith, TASK_ID_BYTES } from "@kqueuey/queue";
 import {
   cancelMoveRequest,
   purgeRequest,
   setRequest,
   startMoveRequest,
 } from "../admin-requests.ts";
-import { destinationOf, type KnownQueue, partitionOf, type Request } from "../commands.ts";
+import { destinationOf, type KnownQueue, type Request } from "../commands.ts";
 import type { Client, WorkloadContext } from "../context.ts";
 import { drawSettings } from "./draw-jobs.ts";
 import { DELAYS_MS, SLOTS } from "./job-maker.ts";
 import { attributesOf, changeRequest, jobRequest } from "./job-requests.ts";
+import { type PeekedMessage, peekAtLeaders } from "./peek-at-leaders.ts";
 
-const PEEK = { order: "all", after: 0, limit: 20 } as const;
-
-/** A message in a queue or a partition. */
-interface Found extends Removal {
-  readonly partition: KnownQueue;
-  readonly isDeadLetter: boolean;
-}
+const PEEK_LIMIT = 20;
 
 /** Acts on random messages and queues until the workload stops sending. */
 export class JobOperator {
   readonly #context: WorkloadContext;
   readonly #client: Client;
-  #exported: readonly Found[] = [];
+  #exported: readonly PeekedMessage[] = [];
   #started: { readonly source: KnownQueue; readonly taskId: Uint8Array } | undefined;
 
   constructor(context: WorkloadContext, client: Client) {
@@ -77,8 +72,8 @@ export class JobOperator {
     }
     const messages = this.#peek(queue);
     if (messages.length === 0) return undefined;
-    const { partition, sequence: message, isDeadLetter } = random.pick(messages);
-    const retries = isDeadLetter && random.chance(3, 4);
+    const { partition, sequence: message, sourceQueue } = random.pick(messages);
+    const retries = sourceQueue !== undefined && random.chance(3, 4);
     const change = { action: retries ? "retry" : action, delayMs, message } as const;
     return changeRequest(partition, change, ids.next(), writesOldData);
   }
@@ -88,7 +83,9 @@ export class JobOperator {
     const { random, ids } = this.#client;
     if (this.#started !== undefined && random.chance(1, 6))
       return cancelMoveRequest(this.#started.source, this.#started.taskId, ids.next());
-    const source = this.#peek(queue).find(({ isDeadLetter }) => isDeadLetter)?.partition;
+    const source = this.#peek(queue).find(
+      ({ sourceQueue }) => sourceQueue !== undefined,
+    )?.partition;
     // The model does not predict which group a task takes while a limit has parked some groups of a FIFO queue.
     if (source === undefined || queue.fifo !== undefined) return undefined;
     const taskId = Uint8Array.from({ length: TASK_ID_BYTES }, () => random.between(0, 255));
@@ -119,21 +116,7 @@ export class JobOperator {
     return request;
   }
 
-  #peek(queue: KnownQueue): Found[] {
-    const { cluster } = this.#context;
-    return cluster.activeGroups.flatMap((group) => {
-      const machine = cluster.leadingReplica(group)?.machine;
-      if (machine === undefined) return [];
-      const ids = machine
-        .queueIds()
-        .filter((id) => (machine.partitions.parentOf(id) ?? id) === queue.id);
-      return ids.flatMap((queueId) =>
-        (machine.peek(queueId, PEEK)?.messages ?? []).map(({ sourceQueue, ...message }) => ({
-          ...message,
-          partition: partitionOf(queue, { queueId, group }),
-          isDeadLetter: sourceQueue !== undefined,
-        })),
-      );
-    });
+  #peek(queue: KnownQueue): PeekedMessage[] {
+    return peekAtLeaders(this.#context.cluster, queue, PEEK_LIMIT);
   }
 }

@@ -1,5 +1,6 @@
 /** The part of a plan that describes the job workload. */
 import type { JobAttributes } from "@kqueuey/queue";
+import type { FanInPlan } from "./fan-in-plan.ts";
 
 /** A limit on leases. */
 export type Limit = NonNullable<JobAttributes["limit"]>;
@@ -18,6 +19,8 @@ export interface JobQueuePlan {
   readonly isPartitionable: boolean;
   /** If true, the queue is created in group 0, like the queues of a cluster that was upgraded. */
   readonly isInGroup0?: boolean;
+  /** If true, the queue is deleted during the run, and its messages may be moved to another. They have no slots. */
+  readonly isTemporary?: boolean;
 }
 
 /** The probability of each use of job control at each opportunity, out of 10,000. */
@@ -56,6 +59,8 @@ export interface JobClientsPlan {
   /** The maximum number of schedules in each queue. */
   readonly schedules: number;
   readonly rates: JobRates;
+  /** If set, further clients send parents and children. */
+  readonly fanIn?: FanInPlan | undefined;
 }
 
 /** The names of all queues of the job workload start with this. */

@@ -14,11 +14,15 @@ import {
   type JobAttributes,
   type JobMessage,
   type JobOptions,
+  messageIdRange,
+  PARTITIONED,
   type QueueId,
+  queueId,
   type RequestId,
   sequence,
 } from "@kqueuey/queue";
 import { crc32 } from "../../digests.ts";
+import type { MessageId } from "../../history/event.ts";
 import {
   commandOf,
   destinationOf,
@@ -89,6 +93,21 @@ export function sendJobsRequest(
     ),
     requestKey: id.key,
     ...destinationOf(queue),
+  };
+}
+
+/** Builds the lookup of a message's status. `secret` is that of the cluster, from which it derives message ids. */
+export function resultRequest(
+  queue: KnownQueue,
+  { messageId, waitMs }: { readonly messageId: MessageId; readonly waitMs: number },
+  secret: Parameters<typeof messageIdRange>[0],
+): Request {
+  const [partition = 0, number = 0] = String(messageId).split("/").map(Number);
+  const id = messageIdRange(secret, queueId(partition), { first: sequence(number), count: 1 });
+  return {
+    operation: { kind: "result", queue: queue.name, messageId, waitMs },
+    request: { kind: "result", queueId: queue.id, id, waitMs },
+    group: queue.jobs?.isPartitionable === true ? PARTITIONED : queue.group,
   };
 }
 
@@ -166,6 +185,7 @@ export function changeRequest(
     readonly action: "cancel" | "reschedule" | "retry";
     readonly message: number | string;
     readonly delayMs: number;
+    readonly acceptsIncomplete?: true | undefined;
   },
   id: NamedRequestId,
   isOldData: boolean,

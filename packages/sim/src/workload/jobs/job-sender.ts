@@ -1,5 +1,4 @@
 /** A simulated client that sends messages with job options, and waits for the results of those that keep one. */
-import { messageIdRange, PARTITIONED, queueId, sequence } from "@kqueuey/queue";
 import type { MessageId } from "../../history/event.ts";
 import { type KnownQueue, type Request, sendFifoRequest } from "../commands.ts";
 import { type Client, happens, type WorkloadContext } from "../context.ts";
@@ -7,7 +6,7 @@ import { drawBatchKey, retryDeadline } from "../repetition.ts";
 import { asKeyId, type NamedRequestId } from "../request-ids.ts";
 import { standardSendRequest } from "../stored-batch.ts";
 import type { JobMaker } from "./job-maker.ts";
-import { type NewJob, sendJobsRequest } from "./job-requests.ts";
+import { type NewJob, resultRequest, sendJobsRequest } from "./job-requests.ts";
 
 /** A send with a deduplication key gives up after this time, because the one that claimed the key may have hung up. */
 const KEYED_MS = 1_000;
@@ -107,14 +106,8 @@ export class JobSender {
     const [pauseMs, ...laterMs] = pausesMs;
     const secret = context.cluster.leadingReplica()?.machine.secret;
     if (pauseMs === undefined || secret === undefined) return;
-    const [partition = 0, number = 0] = String(messageId).split("/").map(Number);
-    const id = messageIdRange(secret, queueId(partition), { first: sequence(number), count: 1 });
     const waitMs = this.#client.random.pick(RESULT_WAITS_MS);
-    const request: Request = {
-      operation: { kind: "result", queue: queue.name, messageId, waitMs },
-      request: { kind: "result", queueId: queue.id, id, waitMs },
-      group: queue.jobs?.isPartitionable === true ? PARTITIONED : queue.group,
-    };
+    const request = resultRequest(queue, { messageId, waitMs }, secret);
     context.later(pauseMs, () =>
       context.submit(this.#client, request, () => this.#awaitResult(queue, messageId, laterMs)),
     );

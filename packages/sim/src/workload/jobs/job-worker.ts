@@ -3,13 +3,20 @@
  * group, and acknowledges them with results and follow-up messages. Occasionally it is late or abandons a message.
  */
 import { firstLevelWith, KEEP_DEADLINE, KEEP_DEADLINE_STOPPING } from "@kqueuey/queue";
-import { type HeldReceipt, type Request, receiveRequest, settleRequest } from "../commands.ts";
+import {
+  type HeldReceipt,
+  type KnownQueue,
+  type Request,
+  receiveRequest,
+  settleRequest,
+} from "../commands.ts";
 import { type Client, happens, type WorkloadContext } from "../context.ts";
 import { receiptsOf } from "../worker.ts";
 import { DELAYS_MS, GROUP_MARK, type JobMaker } from "./job-maker.ts";
 import { FIRST_GROUP } from "./job-plan.ts";
 import {
   completeRequest,
+  type NewJob,
   progressRequest,
   releaseJobRequest,
   slowDeleteRequest,
@@ -44,7 +51,7 @@ export class JobWorker {
     if (context.isWellBehaved) return;
     const { receiveMax, waitMsMax } = context.plan;
     // Dead letters mostly stay in their queue, where operators find them.
-    const queue = random.pick(random.chance(1, 12) ? context.queues : context.workQueues);
+    const queue = random.pick(random.chance(1, 12) ? context.queues : this.#targets);
     const options = { limit: random.between(1, receiveMax), waitMs: random.pick([50, waitMsMax]) };
     const name = !context.writesOldData && { worker: `worker ${this.#client.number}` };
     const claims = context.isFlagged(options.limit) && { claimsLastAttempts: true };
@@ -164,13 +171,27 @@ export class JobWorker {
     const { rates, jobs } = this.#context.plan;
     if (this.#happens(rates.release)) return this.#release(receipt);
     const length = this.#happens(jobs?.rates.followUp ?? 0) ? random.between(1, 3) : 0;
-    if (length === 0 && random.chance(1, 2))
+    const heirs = this.#makeHeirs(receipt);
+    if (length + heirs.length === 0 && random.chance(1, 2))
       return settleRequest("tombstone", receipt.queue, [receipt], ids.next());
     const followUps = Array.from({ length }, () =>
-      this.#maker.make(random.pick(this.#context.workQueues), "follow-up"),
+      this.#maker.make(random.pick(this.#targets), "follow-up"),
     );
     const result = `result of ${receipt.body} with token ${receipt.token}`;
-    return completeRequest(receipt, { result, followUps }, ids.next());
+    return completeRequest(receipt, { result, followUps: [...followUps, ...heirs] }, ids.next());
+  }
+
+  /** Returns at most one heir. Occasionally it has nothing to inherit. */
+  #makeHeirs({ hasPlace }: HeldReceipt): NewJob[] {
+    const { plan, allowsFanIn } = this.#context;
+    const rate = allowsFanIn ? (plan.jobs?.fanIn?.rates.heir ?? 0) : 0;
+    if (!happens(this.#client, hasPlace ? rate : Math.floor(rate / 10))) return [];
+    const heir = this.#maker.makeChild(this.#client.random.pick(this.#targets), "follow-up");
+    return [{ inheritsParent: true, ...heir }];
+  }
+
+  get #targets(): KnownQueue[] {
+    return [...this.#context.workQueues, ...this.#context.temporary];
   }
 
   #release(receipt: HeldReceipt): Request {
