@@ -56,7 +56,12 @@ const COSTS = check("costs", [
   ...["idle-workers", "running-jobs"],
 ]);
 
-const OTHER_COSTS = check("costs of the other cases", [...COST, "results", "many-queues"]);
+const OTHER_COSTS = check("costs of the other cases", [
+  ...COST,
+  "results",
+  "fan-in",
+  "many-queues",
+]);
 
 const EQUIVALENCE = check("equivalence, seeds 101 to 104", [
   ...TSX,

@@ -19,6 +19,7 @@ export interface CostCase {
 const FLEET = { producers: 100, workers: 100, queues: 50, handlerMs: 10 };
 const MANY_QUEUES = 200;
 const BATCH_MESSAGES = 100;
+const CHILDREN = 24;
 const SQS_CONSUMERS = 10;
 const IDLE_WORKERS = 100;
 const RUNNING = { workers: 10, jobsPerWorker: 10, jobMs: 3_600_000 };
@@ -81,6 +82,24 @@ export const CASES: Readonly<Record<string, CostCase>> = {
       });
       second.work(recordJob);
       return { jobsPerSend: 2, send: () => first.send(SMALL_JOB) };
+    },
+  },
+  "fan-in": {
+    description: "one client whose parents each wait for 24 children in a second queue",
+    warmUp: { durationMs: 200, bursts: 4, sendsPerBurst: 1 },
+    script: { durationMs: 500, bursts: 20, sendsPerBurst: 1 },
+    async start(stack, recordJob) {
+      await createQueues(stack, 2);
+      const client = connect(stack, "app");
+      const [parents, queue] = [client.queue(queueName(0)), client.queue(queueName(1))];
+      parents.work(recordJob);
+      queue.work(recordJob);
+      const children = range(CHILDREN).map(() => ({ queue, ...SMALL_JOB }));
+      const parent = { queue: parents, ...SMALL_JOB };
+      return {
+        jobsPerSend: CHILDREN + 1,
+        send: (index) => client.fanOut({ parent: { ...parent, key: `p${index}` }, children }),
+      };
     },
   },
   batches: {
