@@ -1,6 +1,7 @@
 /** The bugs that are planted to test the checks of stack runs. Every check has at least one. */
 import type { Bug, Patch } from "../../sim/planted/bug.ts";
 import { type Check, PROMISES } from "../src/checks/findings.ts";
+import type { Acknowledgement } from "../src/fan-in/fan-in-plan.ts";
 import { type IncidentPlan, PLAIN_INCIDENT } from "../src/incidents/incident-plan.ts";
 import type { StackPlan } from "../src/run/stack-plan.ts";
 import type { WorkloadPlan } from "../src/workload/workload-plan.ts";
@@ -13,7 +14,14 @@ export interface StackBug extends Bug {
         WorkloadPlan &
           Pick<
             StackPlan,
-            "faults" | "secured" | "flood" | "unique" | "importPartitions" | "incident" | "cacheCap"
+            | "faults"
+            | "secured"
+            | "flood"
+            | "unique"
+            | "fanIn"
+            | "importPartitions"
+            | "incident"
+            | "cacheCap"
           >
       >
     | undefined;
@@ -368,7 +376,45 @@ export const STACK_BUGS: readonly StackBug[] = [
     replace: "[...this.estimates.workersOf(queueId).values()][0]",
     tuning: { features: ["history", "slowJobs"], workers: ["single", "batch"] },
   }),
+  bug("own-acknowledgement-passes-no-place-on", "complete-parents", {
+    file: "client/src/consumer/delivered-message.ts",
+    find: "const result = this.keepsResult ? omittedResult(ACKNOWLEDGED_EARLY) : {};",
+    replace:
+      "const result = {}; void this.#handler?.followUps?.all().then((all) => all.forEach(({ message }) => { message.job = undefined; }));",
+    tuning: fanIn("ack"),
+  }),
+  bug("sqs-heir-inherits-no-place", "complete-parents", {
+    file: "server/src/api/sqs/validation/fan-in-attributes.ts",
+    find: "parseTextAttribute(attributes, inheritsParent, parseBoolean)",
+    replace: "undefined",
+    tuning: fanIn("sqs"),
+  }),
+  bug("every-parent-allows-failures", "complete-parents", {
+    file: "server/src/broker/messages/job-options.ts",
+    find: "children: job.children, allowFailures,",
+    replace:
+      "children: job.children, allowFailures: job.children === undefined ? undefined : true,",
+    tuning: fanIn("batchReturn"),
+  }),
+  bug("children-have-no-keys", "repeated-fan-outs", {
+    file: "server/src/broker/fan-in/parent-lookups.ts",
+    find: "const message = withChildKey(given);",
+    replace: "const message = given;",
+    tuning: fanIn("return"),
+  }),
+  bug("repeated-fan-out-sends-no-children", "released-parents", {
+    file: "client/src/handles/fan-outs.ts",
+    find: "const { messageId } = await this.#deps.queue(queue).send(message, options);",
+    replace:
+      "const { messageId, duplicate } = await this.#deps.queue(queue).send(message, options); if (duplicate) return { messageId };",
+    tuning: fanIn("return"),
+  }),
 ];
+
+function fanIn(worker: Acknowledgement): StackBug["tuning"] {
+  const plain = { partitions: [1], isFifo: false, killsWorkers: false };
+  return { senders: [], fanIn: { workers: [worker], firstChildren: 10, ...plain } };
+}
 
 function incident(
   kind: IncidentPlan["kind"],

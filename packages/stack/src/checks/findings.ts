@@ -30,6 +30,10 @@ export const PROMISES = {
   "free-slots": "a unique send or follow-up is stored if its slot is free",
   "retried-duplicates": "the retry of a duplicate stores nothing, and names the same job",
   "purged-keys": "a purge frees the keys of its messages, but not for a retry of their own send",
+  "complete-parents":
+    "a parent starts only after its children have ended, and has the right counts",
+  "released-parents": "every parent whose children have ended runs after the faults have ended",
+  "repeated-fan-outs": "a repeated fan-out stores neither its parent nor a child again",
   "in-flight-limits": "the handlers with valid leases stay within the concurrency limits",
   "rate-limit": "handlers start no faster than the rate limit allows",
   "topic-copies": "a publish reaches every matching subscription once, or none if it failed",

@@ -38,15 +38,20 @@ export async function setUpKeys(
   const client = stack.spawn("administrator").client();
   await client.createQueue(GUEST_QUEUE);
   await client.close();
-  await stack.until(() =>
-    stack.sim.ids.every((node) =>
-      stack
-        .served(node)
-        ?.keys.list()
-        .some((key) => key.id === id),
-    ),
-  );
+  await awaitKey(stack, id);
   return { sender: { id: sender.id, secret: sender.secret }, worker: { id, secret } };
+}
+
+/** Creates an access key in a healthy cluster, and waits until every node knows it. */
+export async function createKey(
+  stack: StackCluster,
+  name: string,
+  rights: readonly string[],
+): Promise<AccessKey> {
+  const { keys } = must(stack.served(1), "node 1");
+  const { id, secret } = await keys.create(name, rights, "simulator");
+  await awaitKey(stack, id);
+  return { id, secret };
 }
 
 /** Makes a change and checks its effect. It gives up if a fault interferes, and never ends if the node crashes. */
@@ -63,6 +68,17 @@ export async function changeKey(
     if (!KQueueyError.is(error) || error.code === "INTERNAL") throw error;
     stack.log(`the change of an access key was abandoned: ${error.message}`);
   }
+}
+
+function awaitKey(stack: StackCluster, id: string): Promise<boolean> {
+  return stack.until(() =>
+    stack.sim.ids.every((node) =>
+      stack
+        .served(node)
+        ?.keys.list()
+        .some((key) => key.id === id),
+    ),
+  );
 }
 
 async function lockGuestOut(

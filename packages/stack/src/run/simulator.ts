@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Simulator } from "@kqueuey/sim/campaign";
 import { PLAIN_CLUSTER, simplerClusters } from "../cluster/cluster-plan.ts";
 import { CAP_FEATURES } from "../cluster/low-caps.ts";
+import { FAN_IN_FEATURES, simplerFanIns } from "../fan-in/fan-in-plan.ts";
 import { INCIDENTS, PLAIN_INCIDENT } from "../incidents/incident-plan.ts";
 import { FEATURES, PLAIN_WORKLOAD, type WorkloadPlan } from "../workload/workload-plan.ts";
 import {
@@ -10,6 +11,7 @@ import {
   type StackPlan,
   withBystander,
   withCorrectedImports,
+  withFanIn,
   withIncident,
   withLowCaps,
   withRenewalThreads,
@@ -30,7 +32,7 @@ export const STACK_SIMULATOR: Simulator<StackPlan> = {
     ...withIncident(
       withRenewalThreads(
         withCorrectedImports(
-          withUniqueJobs(withBystander(withLowCaps(withTeardowns(planOfSeed(...draw))))),
+          withUniqueJobs(withBystander(withLowCaps(withTeardowns(withFanIn(planOfSeed(...draw)))))),
         ),
       ),
     ),
@@ -43,6 +45,8 @@ export const STACK_SIMULATOR: Simulator<StackPlan> = {
     simplerNodes,
     simplerWorkloads,
     simplerUniqueJobs,
+    ({ fanIn, ...plan }) =>
+      fanIn ? [plan, ...simplerFanIns(fanIn).map((each) => ({ ...plan, fanIn: each }))] : [],
     ({ importPartitions, ...plan }) => (importPartitions === undefined ? [] : [plan]),
     ({ hasTeardowns, ...plan }) => (hasTeardowns === undefined ? [] : [plan]),
     ({ cacheCap, ...plan }) => (cacheCap === undefined ? [] : [plan]),
@@ -52,6 +56,7 @@ export const STACK_SIMULATOR: Simulator<StackPlan> = {
   features: [
     ...FEATURES,
     ...UNIQUE_FEATURES,
+    ...FAN_IN_FEATURES,
     ...INCIDENTS,
     ...CAP_FEATURES,
     ...["bystander", "memoryFlood", "diskFlood", "refusedSends"],

@@ -10,6 +10,7 @@ import type {
   LostResponse,
   Unreachable,
 } from "../cluster/stack-fault.ts";
+import { drawFanIn, type FanInPlan } from "../fan-in/fan-in-plan.ts";
 import { drawIncident, type IncidentPlan } from "../incidents/incident-plan.ts";
 import type { WorkerAction } from "../workload/job-workload.ts";
 import { allowsPartitions, drawWorkload, type WorkloadPlan } from "../workload/workload-plan.ts";
@@ -49,6 +50,7 @@ export interface StackPlan extends ClusterPlan {
   /** A flood follows once the workload has drained. */
   readonly flood?: FloodPlan;
   readonly unique?: UniquePlan;
+  readonly fanIn?: FanInPlan;
   /** The number of partitions of a queue whose imports are purged and corrected. */
   readonly importPartitions?: number;
   /** Whether an operator keeps removing topics and dead-letter queues that are in use. */
@@ -65,6 +67,8 @@ const KIB = 1_024;
 /** With small segments and large bodies, a short run uses up the space that the WAL has preallocated. */
 const SEGMENT_BYTES = 256 * KIB;
 const BYSTANDER_MEMORY_BYTES = 24 * KIB;
+/** The last digits of the seeds with parents. They include seeds with low caps and with full disks. */
+const FAN_IN_DIGITS = [1, 3, 4, 5, 8];
 const ACTIONS = ["kill", "freeze", "pause", "stop"] as const;
 const METHODS = [
   "any",
@@ -150,6 +154,11 @@ export function withUniqueJobs(plan: StackPlan): StackPlan {
   if (plan.seed % 2 === 0) return plan;
   const partitions = stream(plan.seed, "unique plan").pick([[1], [1], [3], [1, 2], [2, 3, 1]]);
   return { ...plan, unique: { partitions } };
+}
+
+/** Adds the application with parents to half of the seeds, whose nodes have enough memory to keep every key. */
+export function withFanIn(plan: StackPlan): StackPlan {
+  return FAN_IN_DIGITS.includes(plan.seed % 10) ? { ...plan, fanIn: drawFanIn(plan.seed) } : plan;
 }
 
 /** Adds the corrected imports to some even seeds, whose nodes have enough memory to keep every key. */

@@ -10,6 +10,8 @@ import {
 import type { RunReport } from "@kqueuey/sim/campaign";
 import { PROMISES } from "../checks/findings.ts";
 import { StackCluster } from "../cluster/stack-cluster.ts";
+import { FanInApplication } from "../fan-in/fan-in-application.ts";
+import { FanInContext } from "../fan-in/fan-in-context.ts";
 import { runIncident } from "../incidents/run-incident.ts";
 import { JobWorkload } from "../workload/job-workload.ts";
 import type { Application } from "../workload/ports.ts";
@@ -101,6 +103,10 @@ class StackRun {
     if (bystander !== undefined) await bystander.start();
     const uniqueJobs = unique && new UniqueJobs(stack, load.findings, seed);
     if (unique !== undefined) await uniqueJobs?.start(unique);
+    const { fanIn } = this.#plan;
+    const parents =
+      fanIn && new FanInApplication(new FanInContext(stack, fanIn, load.findings, seed));
+    if (parents !== undefined) await parents.start();
     await load.start();
     void this.#tap.watchNodes();
     const { importPartitions: partitions } = this.#plan;
@@ -114,10 +120,12 @@ class StackRun {
     await stack.sleep(faultyMs);
     void load.stopSending();
     uniqueJobs?.stopSending();
+    parents?.stopSending();
     // Healing would cut short the outages of workers, whose lengths are drawn relative to their leases.
     await stack.until(() => stack.nowMs >= this.#refusedUntilMs);
     await stack.heal();
-    await Promise.all([load.drain(DRAIN_MS), uniqueJobs?.drain(), checking, imports, teardowns]);
+    const drains = [load.drain(DRAIN_MS), uniqueJobs?.drain(), parents?.drain()];
+    await Promise.all([...drains, checking, imports, teardowns]);
     if (flood !== undefined) await runFlood(stack, flood, load.findings);
     await bystander?.stop();
     this.#tap.stopWatching();

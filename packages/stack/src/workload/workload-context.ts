@@ -81,7 +81,8 @@ export class WorkloadContext {
   }
 }
 
-function codeOf(error: unknown): string {
+/** Returns the native or AWS code of a failed call. */
+export function codeOf(error: unknown): string {
   if (KQueueyError.is(error)) return error.code;
   if (!(error instanceof Error)) return "no error";
   // The AWS SDK names an error after its code, and passes on the errors of connections.
