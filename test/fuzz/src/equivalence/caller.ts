@@ -44,6 +44,11 @@ export class Caller {
    * share of a rate and its turn among the priorities, which changes the messages that later receives get.
    */
   readonly limitedQueues: Set<string> = new Set();
+  /**
+   * Whether a parent allows failures. Its counts then depend on whether a failure is reported before the same place
+   * becomes done, so every later step waits for the reports.
+   */
+  allowsFailures = false;
   readonly #labels = new Map<string, string>();
 
   constructor(deployment: Deployment) {

@@ -7,7 +7,7 @@ import type { Broker } from "../../../../packages/server/src/broker/broker.ts";
 import { FailureCounts } from "./failures/failure-counts.ts";
 import { FailureTrigger } from "./failures/failure-trigger.ts";
 import { type Layout, REFERENCE } from "./layouts.ts";
-import { HOP_MS, ROUND_MS, START_MS } from "./timing.ts";
+import { HOP_MS, ROUND_MS, STALL_MS, START_MS } from "./timing.ts";
 
 /** The scheme and host of SQS requests. */
 export const SQS_ORIGIN = "http://sqs.test";
@@ -43,6 +43,8 @@ export class Deployment {
   readonly failures: FailureTrigger;
   /** Whether a killed node has started again. */
   hasRestarted = false;
+  /** Whether the program has begun to use parents. Until then, no step has to wait for reports. */
+  hasParents = false;
   readonly #stack: StackCluster;
   readonly #app: AppProcess;
   readonly #counts: FailureCounts;
@@ -231,6 +233,20 @@ export class Deployment {
   async awaitLeaders(): Promise<void> {
     this.failures.disarm();
     while (!this.#knowsLeaders()) await this.#wait(TICK_MS);
+  }
+
+  /** Waits until every Raft group has a serving leader that has reported each ending of a child to its parent. */
+  async awaitReports(): Promise<void> {
+    const { sim } = this;
+    const hasReported = (group: GroupId): boolean => {
+      const leader = sim.leadingReplica(group);
+      return leader?.isServing === true && leader.machine.unreported.isEmpty;
+    };
+    const endMs = this.elapsedMs + STALL_MS;
+    while (this.hasParents && !sim.activeGroups.every(hasReported)) {
+      if (this.elapsedMs >= endMs) throw new Error("the endings of children were not reported");
+      await this.#wait(1);
+    }
   }
 
   /** Runs the cluster until a line has settled, and no further. Throws if a node has had an internal error. */

@@ -34,7 +34,8 @@ const ESTIMATES =
   /^((sent|received|deleted|failed|published|delivered)PerSecond|recent(Failures|Expiries|Deliveries)|workers)$/;
 /** Timestamps and durations, in milliseconds. */
 const SQS_TIMES = /^kqueuey\.tick$|(Sent|Receive|Started)Timestamp$/;
-const TIMES = /AtMs$|^(since|remaining|expiresIn|nextRuns|lastRun|oldestAge|wait|run|running)Ms$/;
+const TIMES =
+  /AtMs$|^(since|remaining|expiresIn|nextRuns|lastRun|oldestAge|wait|run|running|childrenUnchanged)Ms$/;
 /** The fields that depend on the stored age of a message. */
 const AGES = /^(oldestMs|lastExpiredAtMs)$/;
 /** The times in a history, which depend on that age only if the message may have ended with its retention period. */

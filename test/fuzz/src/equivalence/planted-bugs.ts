@@ -100,6 +100,19 @@ export const PLANTED_BUGS: readonly EquivalenceBug[] = [
     seed: 2,
   },
   {
+    name: "forwarded-parent-address-has-no-group",
+    rule: "A child reaches its parent wherever the queues are.",
+    patches: [
+      {
+        file: "replica/src/wire/jobs.ts",
+        find: "group: mapped(u16, groupId, Number),",
+        replace: "group: mapped(u16, groupId, () => 0),",
+      },
+    ],
+    focus: "fanOut",
+    seed: 4,
+  },
+  {
     name: "retried-send-has-new-request-id",
     rule: "A call takes effect once, even if a node fails during it.",
     patches: [

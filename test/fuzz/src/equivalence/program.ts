@@ -199,6 +199,7 @@ export function runLine(caller: Caller, line: Line): Promise<Outcome> {
 async function runStep(caller: Caller, { step, node, failure }: Line): Promise<Outcome> {
   const { deployment } = caller;
   caller.node = node;
+  if (caller.allowsFailures) await deployment.awaitReports();
   // The retry of a call that waits in the background would race with the later steps of the round.
   if (deployment.layout.hasFailures && caller.waiting.length === 0) {
     await deployment.closeMovedClients();

@@ -37,6 +37,8 @@ export const DURATIONS = {
   lease: [2_000, 2_000, 10_000, 26_000],
   hold: [3_000, 11_000],
   ttl: [4_000, 12_000],
+  /** It starts at the release of the parent, which may follow the expiry of a child. */
+  parentTtl: [9_000],
   keepResult: [3_600_000, 3_600_000, 17_000],
   retention: [61_000, 86_400_000],
   ratePeriod: [3_000],

@@ -1,16 +1,8 @@
 /** Draws the options of messages and the attributes of queues. A new property of either is added here. */
-import type {
-  MessageOptions,
-  NewQueueAttributes,
-} from "../../../../../packages/client/src/index.ts";
+import type { NewQueueAttributes } from "../../../../../packages/client/src/index.ts";
 import { withoutOneOption } from "../step.ts";
-import type { Choices } from "./choices.ts";
+import type { Choices, LabelledMessage } from "./choices.ts";
 import type { QueueRole } from "./queue-roles.ts";
-
-/** A message to send. Its body is its label. */
-export interface LabelledMessage extends MessageOptions {
-  readonly body: string;
-}
 
 const GROUPS = ["a", "b", "c"];
 const KEYS = ["k1", "k2", "k3"];

@@ -3,16 +3,18 @@
  * steps meet each other often.
  */
 import { Prng } from "@kqueuey/base";
+import type { MessageOptions } from "../../../../../packages/client/src/index.ts";
 import type { Caller } from "../caller.ts";
 import type { Step } from "../step.ts";
 import { DURATIONS } from "../timing.ts";
-import { JOBS, OTHER_QUEUES, type QueueRole } from "./queue-roles.ts";
+import { JOBS, OTHER_QUEUES, PARENTS, type QueueRole } from "./queue-roles.ts";
 
 /** The features that a seed turns on or off. */
 export const FEATURES = [
   "dead-letters",
   "delays",
   "expiry",
+  "fan-in",
   "follow-ups",
   "holds",
   "keys",
@@ -65,10 +67,29 @@ export interface Target {
   readonly label: string;
 }
 
+/** A message to send. Its body is its label. */
+export interface LabelledMessage extends MessageOptions {
+  readonly body: string;
+}
+
+/** A message and the queue to which it is sent. */
+export interface AddressedMessage {
+  readonly queue: string;
+  readonly message: LabelledMessage;
+}
+
+/** A parent that the program has sent, with the children that it first had. */
+export interface Parent {
+  readonly message: LabelledMessage & { readonly key: string };
+  readonly children: readonly AddressedMessage[];
+}
+
 /** Steps pick from this many of the latest messages, because older ones are mostly gone. */
 const RECENT = 8;
 /** The last digits of the seeds with unique sends. In the other seeds, every send to a slot replaces. */
 const UNIQUE_DIGITS = [0, 4, 5, 9];
+/** The seeds with parents leave these remainders when they are divided by 7. */
+const FAN_IN_REMAINDERS = [4, 5, 6];
 
 /** Draws queues, messages and durations. */
 export class Choices {
@@ -79,6 +100,8 @@ export class Choices {
   readonly queues: readonly QueueRole[];
   /** The number of times that the partitions of each queue have been changed. */
   readonly repartitions: Map<string, number> = new Map();
+  /** The parents that the program has sent, from the oldest to the newest. */
+  readonly parents: Parent[] = [];
   readonly #features: readonly Feature[];
   readonly #reference: Caller;
   #labels = 0;
@@ -87,8 +110,10 @@ export class Choices {
     const random = new Prng(seed);
     this.random = random;
     this.#reference = reference;
-    const isOn = (name: Feature): boolean =>
-      name === "unique-slots" ? UNIQUE_DIGITS.includes(seed % 10) : random.chance(3, 4);
+    const isOn = (name: Feature): boolean => {
+      if (name === "fan-in") return FAN_IN_REMAINDERS.includes(seed % 7);
+      return name === "unique-slots" ? UNIQUE_DIGITS.includes(seed % 10) : random.chance(3, 4);
+    };
     this.#features = [...FEATURES.filter(isOn), ...KNOWN_DIFFERENCES].filter(
       (name) => !without.includes(name),
     );
@@ -134,6 +159,11 @@ export class Choices {
     return this.#pickFrom(this.#reference.messages);
   }
 
+  /** Returns a list with one of the three newest parents, or an empty list. */
+  parent(): Parent[] {
+    return this.parents.length === 0 ? [] : [this.random.pick(this.parents.slice(-3))];
+  }
+
   /** Returns the labels of a message and of the three newest messages of its queue. */
   withNewest({ queue, label }: Target): string[] {
     const ofQueue = [...this.#reference.messages].filter(([, each]) => each.queue === queue);
@@ -156,7 +186,9 @@ export class Choices {
   }
 
   #pickFrom(messages: ReadonlyMap<string, { readonly queue: string }>): Target[] {
-    const all = [...messages].map(([label, { queue }]) => ({ label, queue }));
+    const all = [...messages]
+      .map(([label, { queue }]) => ({ label, queue }))
+      .filter(({ queue }) => !queue.startsWith(PARENTS.name));
     if (all.length === 0) return [];
     return [this.random.pick(this.random.chance(1, 4) ? all : all.slice(-RECENT))];
   }

@@ -50,7 +50,10 @@ export const INSPECTION_GENERATORS = {
     weight: 2,
     generate({ random }) {
       const options = { sort: random.pick(["name", "available", "in_flight"] as const) };
-      const run = ({ client }: Caller) => client.listQueueStats(options);
+      const run = async ({ client, deployment }: Caller) => {
+        await deployment.awaitReports();
+        return client.listQueueStats(options);
+      };
       return [step(callText("listQueueStats", options), run, ({ total }) => total.available > 0)];
     },
   },
@@ -116,6 +119,7 @@ export function readAllQueues(): Step {
 }
 
 async function readQueues(caller: Caller): Promise<object> {
+  await caller.deployment.awaitReports();
   const { queues } = await caller.client.listQueues();
   const read = async (name: string) => {
     const [messages, description] = await Promise.all([

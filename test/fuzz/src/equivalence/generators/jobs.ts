@@ -3,25 +3,12 @@ import { CallAborter } from "../../../../../packages/server/src/broker/call-sign
 import { type Caller, describeFailure } from "../caller.ts";
 import { callText, type Step, shrinkable, simplerLists, step } from "../step.ts";
 import { ROUND_MS } from "../timing.ts";
-import {
-  anyMessage,
-  followUpMessage,
-  type LabelledMessage,
-  plainMessage,
-  SLOTS,
-  simplerMessages,
-} from "./arguments.ts";
-import type { Choices, Generator, Target } from "./choices.ts";
+import { anyMessage, followUpMessage, plainMessage, SLOTS, simplerMessages } from "./arguments.ts";
+import type { AddressedMessage, Choices, Generator, LabelledMessage, Target } from "./choices.ts";
 import { explain } from "./inspection.ts";
 import { receiveAll, release, send, tombstone } from "./messages.ts";
 import type { QueueRole } from "./queue-roles.ts";
 import { maybeRepartition } from "./queues.ts";
-
-/** A follow-up message and its queue. */
-export interface FollowUp {
-  readonly queue: string;
-  readonly message: LabelledMessage;
-}
 
 /** The generators of the job control operations. */
 export const JOB_GENERATORS = {
@@ -132,7 +119,7 @@ export function failOnce({ name }: QueueRole, messages: readonly LabelledMessage
   return [send(name, messages), receiveAll(name), release(name, labels), receiveAll(name)];
 }
 
-function followUp(choices: Choices, queue: QueueRole): FollowUp {
+function followUp(choices: Choices, queue: QueueRole): AddressedMessage {
   return { queue: queue.name, message: followUpMessage(choices, queue) };
 }
 
@@ -141,8 +128,8 @@ function maybeSlot(choices: Choices): { readonly slot: string } | undefined {
 }
 
 /** A step that completes a message, with its label as the result. */
-export function complete({ queue, label }: Target, followUps: readonly FollowUp[]): Step {
-  const simplify = (each: FollowUp): FollowUp[] =>
+export function complete({ queue, label }: Target, followUps: readonly AddressedMessage[]): Step {
+  const simplify = (each: AddressedMessage): AddressedMessage[] =>
     simplerMessages(each.message).map((message) => ({ ...each, message }));
   return shrinkable(
     followUps,
@@ -160,7 +147,7 @@ export function complete({ queue, label }: Target, followUps: readonly FollowUp[
 /** A step that completes messages in one call, as a worker does. Their follow-up messages must be plain. */
 function completeBatch(
   queue: string,
-  jobs: readonly (readonly [label: string, followUps: readonly FollowUp[]])[],
+  jobs: readonly (readonly [label: string, followUps: readonly AddressedMessage[]])[],
 ): Step {
   const run = async (caller: Caller): Promise<string[]> => {
     const entries = jobs.map(([label, followUps]) => ({
@@ -188,7 +175,8 @@ function completeBatch(
   return step(callText("completeBatch", queue, ...jobs), run, (all) => all.includes("effective"));
 }
 
-function retry({ queue, label }: Target): Step {
+/** A step that redrives one dead letter. */
+export function retry({ queue, label }: Target): Step {
   return step(
     callText("retry", queue, label),
     (caller) => caller.queue(queue).redrive(caller.id(label)),
@@ -196,7 +184,8 @@ function retry({ queue, label }: Target): Step {
   );
 }
 
-function result({ queue, label }: Target): Step {
+/** A step that reads the result of a message. */
+export function result({ queue, label }: Target): Step {
   return step(
     callText("result", queue, label),
     (caller) => caller.queue(queue).result(caller.id(label)),

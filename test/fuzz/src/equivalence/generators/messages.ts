@@ -10,8 +10,8 @@ import type {
 import type { Caller } from "../caller.ts";
 import { inPromisedOrder } from "../freedoms.ts";
 import { callText, type Step, shrinkable, simplerLists, step, withoutOneOption } from "../step.ts";
-import { anyMessage, type LabelledMessage, plainMessage, simplerMessages } from "./arguments.ts";
-import type { Generator } from "./choices.ts";
+import { anyMessage, plainMessage, simplerMessages } from "./arguments.ts";
+import type { Generator, LabelledMessage } from "./choices.ts";
 import { JOBS } from "./queue-roles.ts";
 
 /** The metadata of a packed send's messages by position, so that short batches have none. */

@@ -23,6 +23,13 @@ const DEAD: QueueRole = { name: "dead", kind: "unordered" };
 /** The queue that every program has. */
 export const JOBS: QueueRole = { name: "jobs", kind: "unordered", deadLetters: DEAD };
 
+/** The queue of the messages that wait for their children. Only the generators of fan-in name it. */
+export const PARENTS = {
+  name: "parents",
+  kind: "unordered",
+  deadLetters: { name: "parents-dead", kind: "unordered" },
+} as const satisfies QueueRole;
+
 /** The queues from which a program picks some more. */
 export const OTHER_QUEUES: readonly QueueRole[] = [
   { name: "mail", kind: "unordered", deadLetters: DEAD },

@@ -169,6 +169,7 @@ function mayHavePartitions(choices: Choices, { kind, deadLetters }: QueueRole): 
   return kind !== "bounded";
 }
 
-function deleteQueue(name: string): Step {
+/** A step that deletes a queue. */
+export function deleteQueue(name: string): Step {
   return step(callText("deleteQueue", name), ({ client }) => client.deleteQueue(name));
 }

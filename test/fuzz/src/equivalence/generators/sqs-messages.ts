@@ -3,8 +3,8 @@ import type { Message, SendMessageBatchResult, SendMessageResult } from "@aws-sd
 import { type Caller, describeFailure } from "../caller.ts";
 import { inPromisedOrder } from "../freedoms.ts";
 import { callText, type Step, step } from "../step.ts";
-import { anyMessage, followUpMessage, type LabelledMessage } from "./arguments.ts";
-import type { Choices, Generator, Target } from "./choices.ts";
+import { anyMessage, followUpMessage } from "./arguments.ts";
+import type { Choices, Generator, LabelledMessage, Target } from "./choices.ts";
 import { drain, isNotEmpty } from "./messages.ts";
 import { callSqs, sqsGenerator, urlOf } from "./sqs-calls.ts";
 
@@ -14,22 +14,7 @@ export const SQS_MESSAGE_GENERATORS: Readonly<Record<string, Generator>> = {
     const queue = choices.source();
     const [completes] = choices.uses("follow-ups", 2) ? choices.received() : [];
     const message = (completes === undefined ? anyMessage : followUpMessage)(choices, queue);
-    const run = async (caller: Caller) => {
-      const input = {
-        QueueUrl: urlOf(queue.name),
-        ...toEntry(caller, queue.name, message, completes),
-      };
-      const output = await callSqs<SendMessageResult>(caller, "SendMessage", input);
-      caller.learn(message.body, queue.name, output.MessageId ?? "");
-      // The digest of a completing send covers the receipt handle.
-      return completes === undefined ? output : { ...output, MD5OfMessageAttributes: "" };
-    };
-    return [
-      step(
-        callText("sqs.SendMessage", queue.name, { ...message, ...(completes && { completes }) }),
-        run,
-      ),
-    ];
+    return [sendThroughSqs(queue.name, message, completes)];
   }),
   SendMessageBatch: sqsGenerator(2, (choices) => {
     const queue = choices.source();
@@ -48,12 +33,7 @@ export const SQS_MESSAGE_GENERATORS: Readonly<Record<string, Generator>> = {
     const text = callText("sqs.SendMessageBatch", queue.name, ...messages);
     return [step(text, run, ({ Successful = [] }) => isNotEmpty(Successful))];
   }),
-  ReceiveMessage: sqsGenerator(4, (choices) => {
-    const { name } = choices.queue();
-    return [
-      step(callText("sqs.receiveAll", name), (caller) => receiveAll(caller, name), isNotEmpty),
-    ];
-  }),
+  ReceiveMessage: sqsGenerator(4, (choices) => [sqsReceiveAll(choices.queue().name)]),
   DeleteMessage: sqsGenerator(2, (choices) => onReceipts(choices, "DeleteMessage", {})),
   DeleteMessageBatch: sqsGenerator(2, (choices) => onReceipts(choices, "DeleteMessageBatch", {})),
   ChangeMessageVisibility: sqsGenerator(2, (choices) =>
@@ -63,6 +43,30 @@ export const SQS_MESSAGE_GENERATORS: Readonly<Record<string, Generator>> = {
     onReceipts(choices, "ChangeMessageVisibilityBatch", visibility(choices)),
   ),
 };
+
+/** A step that sends one message, which may acknowledge the delivery of another. */
+export function sendThroughSqs(queue: string, message: LabelledMessage, completes?: Target): Step {
+  const run = async (caller: Caller) => {
+    const input = { QueueUrl: urlOf(queue), ...toEntry(caller, queue, message, completes) };
+    const output = await callSqs<SendMessageResult>(caller, "SendMessage", input);
+    caller.learn(message.body, queue, output.MessageId ?? "");
+    // The digest of a completing send covers the receipt handle, and that of a child covers the id of its parent.
+    return {
+      ...output,
+      ...(completes && { MD5OfMessageAttributes: "" }),
+      ...(message.parent && { MD5OfMessageSystemAttributes: "" }),
+    };
+  };
+  return step(
+    callText("sqs.SendMessage", queue, { ...message, ...(completes && { completes }) }),
+    run,
+  );
+}
+
+/** A step that repeats a short poll until it returns nothing. */
+export function sqsReceiveAll(queue: string): Step {
+  return step(callText("sqs.receiveAll", queue), (caller) => receiveAll(caller, queue), isNotEmpty);
+}
 
 function toEntry(
   caller: Caller,
@@ -79,25 +83,33 @@ function toEntry(
     keepResultSeconds: seconds(message.keepResultMs),
     completes: completes && `${completes.queue} ${caller.receipt(completes.label).receiptHandle}`,
   };
+  const { key, parent } = message;
+  const isFifo = queue.endsWith(".fifo");
+  const system = toAttributes({
+    deduplicationId: isFifo ? undefined : key,
+    children: message.children,
+    allowFailures: message.allowFailures,
+    parent: parent && `${parent.queue} ${parent.id} ${parent.index}`,
+    inheritsParent: message.inheritsParent,
+  });
+  return {
+    MessageBody: message.body,
+    MessageGroupId: message.groupId,
+    MessageDeduplicationId: isFifo ? key : undefined,
+    ...(Object.keys(system).length > 0 && { MessageSystemAttributes: system }),
+    DelaySeconds: seconds(message.delayMs),
+    MessageAttributes: toAttributes(options),
+  };
+}
+
+function toAttributes(options: Readonly<Record<string, unknown>>): object {
   const attributes = Object.entries(options)
     .filter(([, value]) => value !== undefined)
     .map(([name, value]) => [
       `kqueuey.${name}`,
       { DataType: "String", StringValue: String(value) },
     ]);
-  return {
-    MessageBody: message.body,
-    MessageGroupId: message.groupId,
-    ...(message.key === undefined || queue.endsWith(".fifo")
-      ? { MessageDeduplicationId: message.key }
-      : {
-          MessageSystemAttributes: {
-            "kqueuey.deduplicationId": { DataType: "String", StringValue: message.key },
-          },
-        }),
-    DelaySeconds: seconds(message.delayMs),
-    MessageAttributes: Object.fromEntries(attributes),
-  };
+  return Object.fromEntries(attributes);
 }
 
 async function receiveAll(caller: Caller, queue: string) {

@@ -8,6 +8,7 @@ import { TOPIC_OPERATIONS } from "../topics/table.ts";
 import type { Choices, Generator, ProgramKind } from "./choices.ts";
 import { DEAD_LETTER_GENERATORS } from "./dead-letters.ts";
 import { EXPORT_GENERATORS } from "./exports.ts";
+import { createParentQueues, FAN_IN_GENERATORS } from "./fan-in.ts";
 import { HISTORY } from "./history.ts";
 import { endRound, INSPECTION_GENERATORS } from "./inspection.ts";
 import { JOB_GENERATORS } from "./jobs.ts";
@@ -47,6 +48,7 @@ const GENERATORS: Readonly<Record<string, Generator>> = {
   ...DEAD_LETTER_GENERATORS,
   history: HISTORY,
   uniqueSlots: UNIQUE_SLOTS,
+  ...FAN_IN_GENERATORS,
 };
 
 /** Programs that use queues without topics. */
@@ -63,7 +65,10 @@ export const QUEUE_PROGRAMS: ProgramKind = {
 
 /** Creates the program's queues. */
 function openingSteps(choices: Choices): Step[] {
-  return choices.queues.map((queue) => createQueue(choices, queue));
+  return [
+    ...choices.queues.map((queue) => createQueue(choices, queue)),
+    ...createParentQueues(choices),
+  ];
 }
 
 /** Reads what the program has left. Some programs first wait until drained partitions have been removed. */
