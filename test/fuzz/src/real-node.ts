@@ -8,6 +8,7 @@ import { join } from "node:path";
 import { createLogger, loadConfig, type RunningServer, startServer } from "@kqueuey/server";
 import { freePorts } from "../../system/harness/ports.ts";
 import { at, call, listAt, textAt } from "../../system/harness/rpc.ts";
+import type { ParentPlace } from "./rpc-samples.ts";
 import { ensure } from "./target.ts";
 
 /** The queue that fuzz inputs address. The sentinel message is in a different queue. */
@@ -81,6 +82,15 @@ export class RealNode {
     await this.rpc("Send", { queue: QUEUE, messages });
     const response = await this.rpc("Receive", { queue: QUEUE, maxMessages: count });
     return listAt(response, "messages").map((message) => textAt(message, "receiptHandle"));
+  }
+
+  /** Sends a parent that waits for many children, in a queue that no sample purges, and returns its first place. */
+  async sendParent(): Promise<ParentPlace> {
+    const queue = "parents";
+    await this.rpc("CreateQueue", { queue });
+    const messages = [{ text: "parent", job: { children: 2_000 } }];
+    const [sent] = listAt(await this.rpc("Send", { queue, messages }), "results");
+    return { queue, id: textAt(sent, "messageId"), index: 0 };
   }
 
   /** Checks that the sentinel message is intact and can be acknowledged, then shuts the node down. */

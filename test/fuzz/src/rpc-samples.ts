@@ -41,13 +41,23 @@ export interface RpcSample {
   readonly binary: Uint8Array;
 }
 
+/** A place in a parent, as a child names it. */
+export type ParentPlace = { readonly queue: string; readonly id: string; readonly index: number };
+
+const UNKNOWN_ID = "dc16c0b4-c0a2-8a51-8ba4-4a1b4dc9a4b3";
+
 /** Returns the sample requests. `receipts` must hold at least one receipt handle of a leased message in `queue`. */
-export function rpcSamples(queue: string, receipts: readonly string[]): readonly RpcSample[] {
+export function rpcSamples(
+  queue: string,
+  receipts: readonly string[],
+  parent: ParentPlace = { queue, id: UNKNOWN_ID, index: 0 },
+): readonly RpcSample[] {
   return [
     ...messageSamples(queue, receipts),
     ...queueSamples(queue),
     ...jobSamples(queue, receipts),
     ...topicSamples(queue),
+    ...fanInSamples(queue, receipts, parent),
   ];
 }
 
@@ -111,7 +121,7 @@ function jobSamples(queue: string, [receiptHandle = ""]: readonly string[]): rea
   const jobs = { retry: { initialMs: 10, factor: 1.5 }, groupOverrides: { groups: { a: limit } } };
   const job = { priority: "high", ttlMs: 5_000, slot: "s", maxDelayMs: 10, keepResultMs: 100 };
   const message = { text: "x", job };
-  const messageId = "dc16c0b4-c0a2-8a51-8ba4-4a1b4dc9a4b3";
+  const messageId = UNKNOWN_ID;
   const definition = { cron: "*/5 3 * * 1-5", timeZone: "Europe/Berlin", message, missed: "skip" };
   const followUps = [{ queue, message: { text: "next" } }];
   return [
@@ -150,6 +160,34 @@ function topicSamples(queue: string): readonly RpcSample[] {
     sample("describeTopic", RPC.describeTopic.input, { topic }),
     sample("listSubscriptions", RPC.listSubscriptions.input, { queue, after: "a/b", limit: 5 }),
     sample("unsubscribe", RPC.unsubscribe.input, { topic, queue }),
+  ];
+}
+
+function fanInSamples(
+  queue: string,
+  receipts: readonly string[],
+  parent: ParentPlace,
+): readonly RpcSample[] {
+  const jobs = [
+    { children: 2, allowFailures: true },
+    { parent },
+    { parent: { ...parent, index: 1_999 } },
+  ];
+  const heir = { queue, message: { text: "heir", job: { inheritsParent: true } } };
+  const waiting = { queue: parent.queue, messageId: parent.id };
+  return [
+    sample("send", SendRequestSchema, { queue, messages: jobs.map((job) => ({ text: "x", job })) }),
+    sample("complete", CompleteRequestSchema, {
+      queue,
+      receiptHandle: receipts.at(-1) ?? "",
+      messages: [heir, { queue, message: { text: "child", job: { parent } } }],
+    }),
+    sample("getResult", GetResultRequestSchema, waiting),
+    sample("rescheduleMessage", RescheduleMessageRequestSchema, {
+      ...waiting,
+      delayMs: 5,
+      acceptIncomplete: false,
+    }),
   ];
 }
 

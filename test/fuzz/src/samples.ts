@@ -147,6 +147,7 @@ export function engineReplies(): readonly EngineReply[] {
     { kind: "described", view: { isSealed: true, ...about, ...texts, ...times, ...counters } },
     { kind: "described", view: undefined },
     ...partitionReplies(records),
+    ...fanInReplies(records),
     { kind: "found", entry: undefined },
     { kind: "listed", names: ["a", "b"] },
     { kind: "failed", code: "THROTTLED", message: "later" },
@@ -175,6 +176,24 @@ function partitionReplies(records: readonly Uint8Array[]): readonly EngineReply[
     { kind: "applied", index: 79 },
     { kind: "drained", stage: "quiet" },
     { kind: "outcome", outcome: { kind: "rejected", reason: "moved" } },
+  ];
+}
+
+function fanInReplies(records: readonly Uint8Array[]): readonly EngineReply[] {
+  const children = { total: 2_000, done: 7, failed: 2, failedIndexes: [3, 1_030] };
+  const grant = {
+    ...grantOf(records.length, false),
+    hasPlace: Uint8Array.from(records, (_, at) => at % 2),
+    children: records.map((_, at) => (at === 0 ? children : undefined)),
+  };
+  const waitingAt = { group: groupId(2), queueId: queueId(9), sequence: sequence(4) };
+  const empty = { keepsResult: false, value: new Uint8Array(0), progress: "", failure: "" };
+  return [
+    { kind: "granted", grant, records, checked: false },
+    {
+      kind: "result",
+      result: { status: "waiting", sequence: 4, children, waitingAt, ...empty },
+    },
   ];
 }
 

@@ -27,6 +27,7 @@ import {
   ship,
 } from "../../../../packages/queue/test/transfer-commands.ts";
 import { Decisions } from "../decisions.ts";
+import { fanIn } from "../fan-in-samples.ts";
 import { jobControl } from "../job-samples.ts";
 import { numberBytes } from "../mutate.ts";
 import { partitioning } from "../partition-samples.ts";
@@ -186,7 +187,9 @@ function samples(): readonly Uint8Array[] {
   const creations = all.slice(0, CREATIONS);
   return [
     concatBytes(all),
-    concatBytes(jobControl().commands.map((command) => step(10, command))),
+    ...[jobControl(), fanIn()].map((each) =>
+      concatBytes(each.commands.map((command) => step(10, command))),
+    ),
     ...[false, true].map((removes) =>
       concatBytes(partitioning(removes).commands.map((command) => step(20, command))),
     ),

@@ -7,6 +7,7 @@ import { LEVEL_MAX, QueueMachine, readEntryHeader, readMatchVector } from "@kque
 import { ENTRY_VERSION_MAX } from "../../../../packages/queue/src/format/entries/entry.ts";
 import { encodeEntry, entryOf } from "../../../../packages/queue/test/driver.ts";
 import { Decisions } from "../decisions.ts";
+import { fanIn } from "../fan-in-samples.ts";
 import { jobControl } from "../job-samples.ts";
 import { numberBytes } from "../mutate.ts";
 import { partitioning } from "../partition-samples.ts";
@@ -115,7 +116,7 @@ function jobEntriesAt(level: number): readonly Uint8Array[] {
   );
   return [
     encodeEntry([{ op: "init", secret: 3 }, ...raises], 1_000),
-    ...jobControl().commands.map((command) => entryOf(command, 1_000)),
+    ...[...jobControl().commands, ...fanIn().commands].map((command) => entryOf(command, 1_000)),
   ];
 }
 

@@ -24,7 +24,7 @@ export const rpcBodies: Target = {
   smokeInputs: 100,
   open: async () => {
     const node = await RealNode.start();
-    const methods = rpcSamples(QUEUE, await node.lease(3));
+    const methods = rpcSamples(QUEUE, await node.lease(3), await node.sendParent());
     return {
       samples: methods.flatMap(samplesOf),
       mutate: (input, mutator) => {

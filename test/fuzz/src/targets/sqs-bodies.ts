@@ -4,6 +4,7 @@ import { Decisions } from "../decisions.ts";
 import { request } from "../http.ts";
 import { mutateJson } from "../mutate-json.ts";
 import { QUEUE, RealNode } from "../real-node.ts";
+import type { ParentPlace } from "../rpc-samples.ts";
 import { concatBytes } from "../samples.ts";
 import { ensure, type Target } from "../target.ts";
 
@@ -24,7 +25,7 @@ export const sqsBodies: Target = {
   smokeInputs: 100,
   open: async () => {
     const node = await RealNode.start();
-    const actions = actionsOf(node, await node.lease(3));
+    const actions = actionsOf(node, await node.lease(3), await node.sendParent());
     return {
       samples: actions.flatMap(samplesOf),
       mutate: (input, mutator) => {
@@ -64,7 +65,11 @@ async function sendAndCheck(
   );
 }
 
-function actionsOf(node: RealNode, receipts: readonly string[]): readonly Sample[] {
+function actionsOf(
+  node: RealNode,
+  receipts: readonly string[],
+  parent: ParentPlace,
+): readonly Sample[] {
   const QueueUrl = `${node.url}/000000000000/${QUEUE}`;
   const [ReceiptHandle = ""] = receipts;
   const MessageAttributes = {
@@ -88,6 +93,21 @@ function actionsOf(node: RealNode, receipts: readonly string[]): readonly Sample
     { action: "ChangeMessageVisibility", input: { QueueUrl, ReceiptHandle, VisibilityTimeout: 1 } },
     { action: "ChangeMessageVisibilityBatch", input: { QueueUrl, Entries: visibility } },
     ...queueActions(QueueUrl),
+    ...fanInActions(QueueUrl, receipts.at(-1) ?? "", parent),
+  ];
+}
+
+function fanInActions(QueueUrl: string, receipt: string, parent: ParentPlace): readonly Sample[] {
+  const text = (StringValue: string) => ({ DataType: "String", StringValue });
+  const send = (MessageSystemAttributes: object, others: object = {}): Sample => ({
+    action: "SendMessage",
+    input: { QueueUrl, MessageBody: "x", MessageSystemAttributes, ...others },
+  });
+  const MessageAttributes = { "kqueuey.completes": text(`${QUEUE} ${receipt}`) };
+  return [
+    send({ "kqueuey.children": text("2"), "kqueuey.allowFailures": text("true") }),
+    send({ "kqueuey.parent": text(`${parent.queue} ${parent.id} ${parent.index}`) }),
+    send({ "kqueuey.inheritsParent": text("true") }, { MessageAttributes }),
   ];
 }
 
