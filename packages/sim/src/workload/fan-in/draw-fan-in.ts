@@ -7,12 +7,15 @@ import { plainQueue, type QueuePlan, type WorkloadPlan } from "../plan.ts";
 
 /** A wide parent has more places than one block. */
 const WIDE_CHILDREN = { from: 1_025, to: 1_100 };
+/** A rolling upgrade takes most of the fault phase, so the clients get this much more time to use the new level. */
+const AFTER_UPGRADE_MS = 3_000;
 
 /** Adds fan-in to three of four plans with a job workload, and to every one that upgrades the previous release. */
 export function withFanIn(plan: Plan): Plan {
   const { jobs: workload, shortage, upgrade, oldData } = plan;
   const random = stream(plan.seed, "fan-in");
-  const isWanted = random.chance(3, 4) || (upgrade !== undefined && oldData === undefined);
+  const isUpgrade = upgrade !== undefined && oldData === undefined;
+  const isWanted = random.chance(3, 4) || isUpgrade;
   if (workload?.jobs === undefined || !isWanted) return plan;
   const rate = (most: number): number => (random.chance(4, 5) ? random.between(1, most) : 0);
   // The children of a wide parent would not fit beside a shortage.
@@ -34,7 +37,8 @@ export function withFanIn(plan: Plan): Plan {
   };
   const queues = [...workload.queues, ...missingQueues(workload)];
   const workers = workload.workers + fanIn.producers;
-  return { ...plan, jobs: { ...workload, queues, workers, jobs: { fanIn, ...workload.jobs } } };
+  const jobs = { ...workload, queues, workers, jobs: { fanIn, ...workload.jobs } };
+  return { ...plan, jobs, faultyMs: plan.faultyMs + (isUpgrade ? AFTER_UPGRADE_MS : 0) };
 }
 
 /** Parents need a standard queue that is not a dead-letter queue. */
