@@ -9,7 +9,7 @@ import { encodeBlock, type OffsetRecord } from "./body-block.ts";
 import { BodyReader } from "./body-reader.ts";
 import { EntryCache } from "./entry-cache.ts";
 import type { EntryLocation } from "./entry-map.ts";
-import { EntrySlices, SLICE_BUDGET_BYTES } from "./entry-slices.ts";
+import { EntrySlices, SLICE_BUDGET_BYTES, SliceMemory } from "./entry-slices.ts";
 import { CachedRange, verifyRead } from "./range-cache.ts";
 import { bodySegmentRef } from "./segment-ledger.ts";
 
@@ -282,5 +282,20 @@ describe("the memory of slices", () => {
     expect(first.find(4)).toBeUndefined();
     slices.clear();
     expect(slices.bytes).toBe(0);
+  });
+
+  test("the groups of a node share one budget, although their entries have the same indexes", () => {
+    const memory = new SliceMemory();
+    const groups = [new EntrySlices(DEPS, memory), new EntrySlices(DEPS, memory)];
+    const data = encodeToyEntry({ kills: [], bodies: bodies(3, 3_000) }, crc32);
+    for (const slices of groups)
+      for (let entry = 1; entry < 2_000; entry++)
+        must(new Stored(slices, entry, 1, data).find(4), "a record");
+    const [first = 0, second = 0] = groups.map(({ bytes }) => bytes);
+    const { windows, entries } = SLICE_BUDGET_BYTES;
+    expect(first + second).toBeLessThanOrEqual(windows + entries);
+    expect(second).toBeGreaterThan(windows);
+    groups[0]?.clear();
+    expect(groups.map(({ bytes }) => bytes)).toEqual([0, second]);
   });
 });

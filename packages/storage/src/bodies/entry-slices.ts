@@ -25,7 +25,7 @@ const SLICE_BYTES = 4 * 1024;
 const WINDOW_BYTES_MIN = 2 * SLICE_BYTES;
 /** A read that continues a cached window is twice as long as that window, up to this size. */
 const WINDOW_BYTES_MAX = 64 * 1024;
-/** The memory for cached windows, and that for the checksums and block tables. The oldest are evicted first. */
+/** A node's memory for cached windows, and that for the checksums and block tables. The oldest are evicted first. */
 export const SLICE_BUDGET_BYTES: Readonly<Record<"windows" | "entries", number>> = {
   windows: 16 * 1024 * 1024,
   entries: 4 * 1024 * 1024,
@@ -34,8 +34,15 @@ export const SLICE_BUDGET_BYTES: Readonly<Record<"windows" | "entries", number>>
 const OBJECT_BYTES = 256;
 const BLOCK_RANGE_BYTES = 48;
 
+/** The known entries of one group, and the memory that they and their windows take. */
+interface GroupEntries {
+  readonly byIndex: Map<LogIndex, KnownEntry>;
+  bytes: number;
+}
+
 /** An entry that has been read whole at least once. */
 interface KnownEntry {
+  readonly owner: GroupEntries;
   readonly index: LogIndex;
   /** The checksum of the entry's location, which changes when compaction or repair rewrites the entry. */
   readonly crc: number;
@@ -74,26 +81,75 @@ interface Target {
   readonly knownRecord: number | undefined;
 }
 
-/** The slice checksums and the cached slices of the entries that one group has read repeatedly. */
-export class EntrySlices {
-  readonly #deps: RecordFinderDeps;
+/** Keeps the known entries and the windows of all groups of a node within one budget. */
+export class SliceMemory {
   /** Oldest first, like `#windows`. */
-  readonly #entries = new Map<LogIndex, KnownEntry>();
+  readonly #entries = new Set<KnownEntry>();
   readonly #windows = new Set<Window>();
-  readonly #noted = new WeakSet<VerifiedRead>();
   #entryBytes = 0;
   #windowBytes = 0;
 
-  constructor(deps: RecordFinderDeps) {
+  addEntry(entry: KnownEntry): void {
+    entry.owner.byIndex.set(entry.index, entry);
+    entry.owner.bytes += entry.bytes;
+    this.#entries.add(entry);
+    this.#entryBytes += entry.bytes;
+    for (const oldest of this.#entries) {
+      if (this.#entryBytes <= SLICE_BUDGET_BYTES.entries) break;
+      this.dropEntry(oldest);
+    }
+  }
+
+  addWindow(window: Window): void {
+    window.entry.windows.push(window);
+    this.#windows.add(window);
+    this.#countWindow(window, 1);
+    for (const oldest of this.#windows) {
+      if (this.#windowBytes <= SLICE_BUDGET_BYTES.windows) break;
+      this.dropWindow(oldest);
+    }
+  }
+
+  dropEntry(entry: KnownEntry): void {
+    for (const window of entry.windows.slice()) this.dropWindow(window);
+    entry.owner.byIndex.delete(entry.index);
+    entry.owner.bytes -= entry.bytes;
+    this.#entries.delete(entry);
+    this.#entryBytes -= entry.bytes;
+  }
+
+  dropWindow(window: Window): void {
+    const { windows } = window.entry;
+    windows.splice(windows.indexOf(window), 1);
+    this.#windows.delete(window);
+    this.#countWindow(window, -1);
+  }
+
+  #countWindow({ entry, bytes }: Window, sign: 1 | -1): void {
+    const change = sign * (bytes.length + OBJECT_BYTES);
+    entry.owner.bytes += change;
+    this.#windowBytes += change;
+  }
+}
+
+/** The slice checksums and the cached slices of the entries that one group has read repeatedly. */
+export class EntrySlices {
+  readonly #deps: RecordFinderDeps;
+  readonly #memory: SliceMemory;
+  readonly #entries: GroupEntries = { byIndex: new Map(), bytes: 0 };
+  readonly #noted = new WeakSet<VerifiedRead>();
+
+  constructor(deps: RecordFinderDeps, memory: SliceMemory = new SliceMemory()) {
     this.#deps = deps;
+    this.#memory = memory;
   }
 
   get bytes(): number {
-    return this.#entryBytes + this.#windowBytes;
+    return this.#entries.bytes;
   }
 
   clear(): void {
-    for (const entry of this.#entries.values()) this.#dropEntry(entry);
+    for (const entry of this.#entries.byIndex.values()) this.#memory.dropEntry(entry);
   }
 
   /** Records that a whole entry is in memory. Each disk read counts once, however many bodies are taken from it. */
@@ -102,17 +158,12 @@ export class EntrySlices {
     this.#noted.add(read);
     const { table } = read;
     if (isBodySegment(segment) && (table?.index !== index || table.blockBytes !== length)) return;
-    const known = this.#entries.get(index);
+    const known = this.#entries.byIndex.get(index);
     if (known?.crc === crc && known.slices !== undefined) return;
-    if (known !== undefined) this.#dropEntry(known);
+    if (known !== undefined) this.#memory.dropEntry(known);
     const slices = known?.crc === crc ? slicesOf(this.#deps, read) : undefined;
     const bytes = OBJECT_BYTES + (slices === undefined ? 0 : bytesOf(slices));
-    this.#entries.set(index, { index, crc, slices, windows: [], bytes });
-    this.#entryBytes += bytes;
-    while (this.#entryBytes > SLICE_BUDGET_BYTES.entries) {
-      const [oldest] = this.#entries.values();
-      if (oldest !== undefined) this.#dropEntry(oldest);
-    }
+    this.#memory.addEntry({ owner: this.#entries, index, crc, slices, windows: [], bytes });
   }
 
   /**
@@ -120,7 +171,7 @@ export class EntrySlices {
    * reads of the caller's request, from which a window is taken again if it has been evicted in the meantime.
    */
   find(ref: BodyRef, location: EntryLocation, ranges: readonly CachedRange[]): Found | undefined {
-    const entry = this.#entries.get(ref.entry);
+    const entry = this.#entries.byIndex.get(ref.entry);
     if (entry?.slices === undefined || entry.crc !== location.crc) return undefined;
     const target = targetOf(entry.slices, ref, location);
     if (target === undefined) return undefined;
@@ -139,10 +190,10 @@ export class EntrySlices {
       if (range === undefined) return { kind: "missing", segment, start, end, isSlice: true };
       const bytes = range.bytes.subarray(start - range.start, end - range.start);
       if (!this.#match(entry.slices, from, bytes)) {
-        this.#dropEntry(entry);
+        this.#memory.dropEntry(entry);
         return undefined;
       }
-      if (window !== undefined) this.#dropWindow(window);
+      if (window !== undefined) this.#memory.dropWindow(window);
       window = this.#keep(entry, from, bytes);
     }
   }
@@ -184,27 +235,8 @@ export class EntrySlices {
     const bytes = read.length === read.buffer.byteLength ? read : new Uint8Array(read);
     const to = from + bytes.length;
     const window: Window = { entry, from, to, bytes, verifiedBatches: new Set() };
-    entry.windows.push(window);
-    this.#windows.add(window);
-    this.#windowBytes += bytes.length + OBJECT_BYTES;
-    while (this.#windowBytes > SLICE_BUDGET_BYTES.windows) {
-      const [oldest] = this.#windows;
-      if (oldest !== undefined) this.#dropWindow(oldest);
-    }
+    this.#memory.addWindow(window);
     return window;
-  }
-
-  #dropWindow(window: Window): void {
-    const { windows } = window.entry;
-    windows.splice(windows.indexOf(window), 1);
-    this.#windows.delete(window);
-    this.#windowBytes -= window.bytes.length + OBJECT_BYTES;
-  }
-
-  #dropEntry(entry: KnownEntry): void {
-    for (const window of entry.windows.slice()) this.#dropWindow(window);
-    this.#entries.delete(entry.index);
-    this.#entryBytes -= entry.bytes;
   }
 }
 

@@ -1,10 +1,12 @@
 /** Creates the components of a group's store, and finds the body segments that none of them is using. */
+
 import type { GroupDeps } from "../api/group-deps.ts";
 import type { CheckpointMeta, LiveBodies } from "../api/store-types.ts";
 import { BodyReader } from "../bodies/body-reader.ts";
 import { Compactor } from "../bodies/compactor.ts";
 import type { EntryCache } from "../bodies/entry-cache.ts";
 import type { EntryMap } from "../bodies/entry-map.ts";
+import type { SliceMemory } from "../bodies/entry-slices.ts";
 import { bodySegmentRef, type SegmentRef } from "../bodies/segment-ledger.ts";
 import type { SegmentSource } from "../bodies/segment-source.ts";
 import { Checkpointer, type CheckpointerDeps } from "../checkpoint/checkpointer.ts";
@@ -43,6 +45,7 @@ export interface IdleBodySegment {
 /** What the components need from the store, which outlives them. */
 interface StoreDeps {
   readonly cache: EntryCache;
+  readonly sliceMemory: SliceMemory;
   readonly live: () => LiveBodies | undefined;
   readonly isPlanningSnapshot: () => boolean;
   readonly checkpointCorrupt: () => void;
@@ -58,7 +61,7 @@ export function createComponents(
 ): Components {
   const { generation, map, source, log } = opened;
   const { wal, group, crc32, framing, disk, reserve } = groupDeps;
-  const { cache, live, published, failed } = store;
+  const { cache, sliceMemory, live, published, failed } = store;
   const covered = (): number => generation.meta?.index ?? 0;
   const deps = { map, cache, source, framing, crc32, covered };
   const repairer = new BodyRepairer({
@@ -77,7 +80,7 @@ export function createComponents(
     groupDeps.rewriting?.(corruption);
     store.checkpointCorrupt();
   };
-  const reader: BodyReader = new BodyReader({ repairer, ...deps });
+  const reader: BodyReader = new BodyReader({ repairer, sliceMemory, ...deps });
   groupDeps.peers?.serveFrom(createRepairSource(deps));
   const tail = new LogTail({ wal, group, failed, repairer: repairer.entries, ...deps }, log);
   const checkpointerDeps: CheckpointerDeps = {

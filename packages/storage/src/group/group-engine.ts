@@ -3,6 +3,7 @@
  * log, message body reads, repair, compaction, checkpoints and snapshots, and decides which disk space may be
  * reclaimed. See group-store.ts for the contract.
  */
+
 import {
   assert,
   type GroupId,
@@ -29,6 +30,7 @@ import type {
 } from "../api/store-types.ts";
 import type { Compactor } from "../bodies/compactor.ts";
 import { EntryCache, followerCacheBytes } from "../bodies/entry-cache.ts";
+import type { SliceMemory } from "../bodies/entry-slices.ts";
 import { type SegmentRef, segmentNumber } from "../bodies/segment-ledger.ts";
 import { type LoadedGeneration, loadUnits } from "../checkpoint/load-generation.ts";
 import { needsRepairCheckpoint } from "../checkpoint/repair-detector.ts";
@@ -71,6 +73,7 @@ export class GroupEngine implements GroupStore {
   readonly recovered: GroupRecovered;
   readonly #deps: GroupDeps;
   readonly #cache: EntryCache;
+  readonly #sliceMemory: SliceMemory;
   readonly #snapshotProvider: SnapshotProvider;
   readonly #snapshotReceiver: SnapshotReceiver;
   readonly #sparseLog: SparseLogDetector;
@@ -96,8 +99,9 @@ export class GroupEngine implements GroupStore {
   /** True while no state machine is expected to report which bodies are live. */
   #isUnloaded = false;
 
-  constructor(deps: GroupDeps, opened: OpenedGroup) {
+  constructor(deps: GroupDeps, opened: OpenedGroup, sliceMemory: SliceMemory) {
     this.#deps = deps;
+    this.#sliceMemory = sliceMemory;
     this.recovered = opened.recovered;
     this.#cache = new EntryCache(followerCacheBytes(deps.limits.cacheBytesMax), deps.buffers);
     this.#sparseLog = new SparseLogDetector(deps.wal, deps.group);
@@ -510,6 +514,7 @@ export class GroupEngine implements GroupStore {
   #build(opened: Omit<OpenedGroup, "recovered">): Components {
     return createComponents(this.#deps, opened, {
       cache: this.#cache,
+      sliceMemory: this.#sliceMemory,
       live: () => this.#live,
       isPlanningSnapshot: () => this.#snapshotProvider.planning,
       checkpointCorrupt: () => this.#snapshotProvider.dropUnused(),

@@ -11,6 +11,7 @@
 import { assert, type GroupId, must } from "@kqueuey/base";
 import type { GroupDeps } from "../api/group-deps.ts";
 import type { RepairPeers } from "../api/repair-peers.ts";
+import { SliceMemory } from "../bodies/entry-slices.ts";
 import { groupFolder } from "../checkpoint/generation.ts";
 import { GroupEngine } from "../group/group-engine.ts";
 import { droppedFolder, GROUPS_FOLDER } from "../group/group-folders.ts";
@@ -33,6 +34,7 @@ export interface GroupStoresDeps extends Omit<GroupDeps, "group" | "peers" | "le
 export class GroupStores {
   readonly #deps: GroupStoresDeps;
   readonly #engines = new Map<GroupId, GroupEngine>();
+  readonly #sliceMemory = new SliceMemory();
   /** The disks of the open data groups. Group 0 is never dropped. */
   readonly #disks = new Map<GroupId, RevocableDisk>();
   /** The groups that are being opened or dropped. */
@@ -83,7 +85,7 @@ export class GroupStores {
         done(opened);
         return;
       }
-      const engine = new GroupEngine(deps, opened.value);
+      const engine = new GroupEngine(deps, opened.value, this.#sliceMemory);
       this.#engines.set(group, engine);
       if (revocable !== undefined) this.#disks.set(group, revocable);
       if (this.#isStopped) engine.stop();
