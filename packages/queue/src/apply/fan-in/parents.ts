@@ -4,11 +4,14 @@
  * it, and they need no rule of their own for it. `releaseParent` is the only way from this state to a delivery.
  */
 import { must } from "@kqueuey/base";
-import type { ChildProgress } from "../../format/fan-in/place.ts";
+import { nestedMarkOf, parentMarkOf } from "../../format/dedup/key-marks.ts";
+import type { ChildProgress, FanInOptions } from "../../format/fan-in/place.ts";
+import { sequence as asSequence } from "../../format/ids.ts";
 import type { Job } from "../../format/messages/job-record.ts";
 import type { Core } from "../../state/core.ts";
 import type { Located } from "../../state/message-location.ts";
-import type { QueuePage } from "../../state/queue.ts";
+import type { QueuePage, QueueState } from "../../state/queue.ts";
+import { recordMark } from "../dedup/mark-records.ts";
 import { attachJob, startTimeToLive } from "../messages/job-index.ts";
 import { restartRetention } from "../messages/retention.ts";
 import { detach, putDelayed, putDue } from "../messages/state-transitions.ts";
@@ -42,6 +45,19 @@ export function enqueueParent(
   restartRetention(core, parent, NEVER_DUE);
   putDelayed(core, page, position, NEVER_DUE);
   if (isComplete(children)) releaseParent(core, parent, core.now);
+}
+
+/** Records how a parent with a deduplication key was sent. It does nothing for any other message. */
+export function markKeyedParent(
+  core: Core,
+  queue: QueueState,
+  sequence: number,
+  { children, place }: FanInOptions,
+): void {
+  if (children === undefined) return;
+  const message = { queueId: queue.id, sequence: asSequence(sequence) };
+  recordMark(core, queue, parentMarkOf(message, children), { sequence });
+  if (place !== undefined) recordMark(core, queue, nestedMarkOf(message, place), { sequence });
 }
 
 /** Replaces the progress of a waiting parent, and records that it has changed now. */

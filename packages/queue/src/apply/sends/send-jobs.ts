@@ -9,6 +9,7 @@ import { type Core, STEP } from "../../state/core.ts";
 import type { QueueState } from "../../state/queue.ts";
 import { type Call, queueOf, reject, rejectAsFull } from "../call.ts";
 import { recordImportedKey } from "../dedup/imported-keys.ts";
+import { markKeyedParent } from "../fan-in/parents.ts";
 import { violatesUniqueness, whySlotRefuses } from "../messages/slot-precedence.ts";
 import { joinOccupant } from "../messages/unique-slots.ts";
 import { MOVED_SEQUENCE, restartRetryWindow, turnsMessageAway } from "../partitions/sealed.ts";
@@ -61,6 +62,8 @@ export function applySendJobs(core: Core, call: Call): void {
   core.chain.mix(STEP.send);
   core.chain.number(queue.id);
   const { sequences, ...inSlots } = storeAll(core, queue, messages, isSelective);
+  if (isKeyed && messages[0] !== undefined)
+    markKeyedParent(core, queue, first, messages[0].options);
   const hasDuplicates = isFifo && queue.nextSequence - first < messages.length;
   const originals = (hasDuplicates ? messages : []).flatMap(({ options }, position) => {
     const id = findOriginalId(core, queue, options);

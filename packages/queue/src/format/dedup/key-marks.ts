@@ -7,20 +7,30 @@
  * - A *purged* mark says the same of the messages that a purge has removed from a block of sequence numbers.
  * - A *released* mark hides the record of the key, so that the next send with that key is stored.
  *
- * cancelled-keys.ts and purged-keys.ts explain who writes each mark.
+ * cancelled-keys.ts and purged-keys.ts explain who writes each of these marks.
+ *
+ * Two further marks are stored together with the key of a parent. With them, a repeated send can be compared with the
+ * original even after that has ended. A *parent* mark has its number of children, and a *nested* mark its own place.
  */
 
 import { ByteReader, ByteWriter } from "@kqueuey/base";
 import { COMMAND } from "../commands/command.ts";
 import type { StoredMessage } from "../commands/outcome.ts";
+import type { Place } from "../fan-in/place.ts";
 import type { QueueId, Sequence } from "../ids.ts";
 import type { Key } from "../keys.ts";
 import { KEY_BYTES, KEY_WORDS, readKey } from "../keys.ts";
 import { decodeOriginals, HAS_OCCUPANTS } from "./originals.ts";
-import { asKeyHash } from "./request-hash.ts";
+import { asKeyHash, withContent } from "./request-hash.ts";
 
 /** These values are part of the stored hashes, so they must never change. */
-const SEEDS = { cancelled: 0x6c63_6e63, released: 0x736c_6572, purged: 0x6772_7570 } as const;
+const SEEDS = {
+  cancelled: 0x6c63_6e63,
+  released: 0x736c_6572,
+  purged: 0x6772_7570,
+  parent: 0x746e_7270,
+  nested: 0x7473_656e,
+} as const;
 const HIGH = 0x1_0000_0000;
 
 /** Returns the request id hash of a mark. Each mixing step is reversible, so different ids have different hashes. */
@@ -35,6 +45,23 @@ export function markHashOf(
   const writer = new ByteWriter(KEY_BYTES);
   for (const word of [first, second, third, 0]) writer.u32(word >>> 0);
   return asKeyHash(writer.view());
+}
+
+/** Returns the hash of the mark which says that a message was sent as a parent with this number of children. */
+export function parentMarkOf(message: StoredMessage, total: number): Uint8Array {
+  return withContent(markHashOf("parent", message), total);
+}
+
+/** Returns the hash of the mark which says that a parent was sent as the child with this place. */
+export function nestedMarkOf(
+  message: StoredMessage,
+  { queueId, sequence, index }: Place,
+): Uint8Array {
+  const words = [queueId, Math.floor(queueId / HIGH), sequence, Math.floor(sequence / HIGH), index];
+  return withContent(
+    markHashOf("nested", message),
+    words.reduce((sum, word) => mix(sum ^ word), 0),
+  );
 }
 
 /** Returns the key of a released mark among the deduplication records of a FIFO queue. */

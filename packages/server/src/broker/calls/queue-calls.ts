@@ -202,17 +202,17 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
     const holders = mayHaveRoutingKey
       ? holdersOf(location)
       : this.#mayKnow(context, location, id.hash);
-    const answers = holders.map(async ({ group, queueId }) => {
-      const hash = hashAtPartition(id.hash, location.queueId, queueId);
-      const reply = await callEngine(this.engine, group, {
-        kind: "isKnown",
-        hash,
-        caller: context.signal,
-      });
-      if (reply.kind !== "known") throw unexpectedReply(reply);
-      return reply.isKnown;
-    });
+    const answers = holders.map(({ group, queueId }) =>
+      this.isRecorded(context, group, hashAtPartition(id.hash, location.queueId, queueId)),
+    );
     return (await Promise.all(answers)).includes(true);
+  }
+
+  /** Returns whether the leader of a group has a record under the hash of a request id or of a mark. */
+  async isRecorded({ signal }: CallContext, group: GroupId, hash: Uint8Array): Promise<boolean> {
+    const reply = await callEngine(this.engine, group, { kind: "isKnown", hash, caller: signal });
+    if (reply.kind !== "known") throw unexpectedReply(reply);
+    return reply.isKnown;
   }
 
   /** Returns the partitions to which a send with this request id hash can have gone. */

@@ -1,10 +1,12 @@
 /** Sends a batch that has parents or children. */
 import { must } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
+import { messageId, nestedMarkOf, parentMarkOf, sequence } from "@kqueuey/queue";
 import type { CallContext } from "../call-context.ts";
 import { mayBeRetry } from "../calls/command-outcomes.ts";
 import { throwAsPartial } from "../calls/engine-call.ts";
-import { findMessage, parseMessageId, type QueueCall } from "../calls/message-finder.ts";
+import { holdersOf } from "../calls/holders.ts";
+import { parseMessageId, type QueueCall } from "../calls/message-finder.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
 import type { NewMessage, SendResult } from "../new-message.ts";
 import { readResultView } from "../results/results.ts";
@@ -29,7 +31,7 @@ export async function sendWithFanIn(
     if (!isKeyedParent || !result.ok || !(result.duplicate === true || mayBeRetry(context)))
       return result;
     const conflict = await calls.onQueue(context, queue, (location) =>
-      describeConflict(calls, { context, queue, location }, message, result.messageId),
+      describeConflict(calls, { context, queue, location }, message, result),
     );
     if (conflict === undefined) return result;
     const text = `the key of the parent belongs to message ${result.messageId}, which ${conflict}: repeat the original send, or use another key`;
@@ -38,20 +40,38 @@ export async function sendWithFanIn(
   return Promise.all(checked).catch(throwAsPartial);
 }
 
-/** Returns how the stored message with a parent's key differs from that parent, as far as the queue still knows. */
+/** Returns how the message that has a parent's key was sent differently from that parent, if it was. */
 async function describeConflict(
   calls: QueueCalls,
   call: QueueCall,
   { job, place }: NewMessage,
-  messageId: string,
+  sent: Extract<SendResult, { ok: true }>,
 ): Promise<string | undefined> {
-  const id = parseMessageId(messageId);
-  const { status, children } = await readResultView(calls, call, id);
-  if (children === undefined)
-    return status === "waiting" || status === "running" ? "is not a parent" : undefined;
-  if (children.total !== job?.children)
-    return `has ${children.total} children instead of ${job?.children}`;
-  if (place === undefined) return undefined;
-  const stored = (await findMessage(calls, call, id)).response.message?.view.job;
-  return stored === undefined || stored.hasPlace === true ? undefined : "was not sent as a child";
+  const { context, queue, location } = call;
+  const total = must(job?.children, "the number of a parent's children");
+  const stored = sequence(sent.sequence);
+  const { bytes: secret } = calls.secret.get();
+  const holder = holdersOf(location).find(
+    ({ queueId }) => messageId(secret, queueId, stored) === sent.messageId,
+  );
+  if (holder === undefined) {
+    // A parent has the id of the partition that has stored it, which this node may not know yet.
+    await calls.confirmLocation(context, queue, location);
+    return "was not sent to this queue as a parent";
+  }
+  const message = { queueId: holder.queueId, sequence: stored };
+  if (!(await calls.isRecorded(context, holder.group, parentMarkOf(message, total)))) {
+    const { status, children } = await readResultView(calls, call, parseMessageId(sent.messageId));
+    if (children !== undefined)
+      return children.total === total
+        ? undefined
+        : `has ${children.total} children instead of ${total}`;
+    return status === "waiting" || status === "running"
+      ? "is not a parent"
+      : `has ended, and was not a parent of ${total} children`;
+  }
+  const isSameChild =
+    place === undefined ||
+    (await calls.isRecorded(context, holder.group, nestedMarkOf(message, place)));
+  return isSameChild ? undefined : "was not sent as this child";
 }

@@ -75,6 +75,19 @@ function containing(text: string): unknown {
   return expect.stringContaining(text);
 }
 
+/** The request ledger passes its records to the archive within two minutes. */
+async function archiveKeys(bench: FanInBench): Promise<void> {
+  for (let minute = 0; minute < 3; minute++) {
+    bench.cluster.advance(61_000);
+    await bench.parent(1);
+  }
+}
+
+async function changePartitions(bench: FanInBench): Promise<void> {
+  await bench.set("parents", { partitions: 2 });
+  bench.settle();
+}
+
 describe.each([1, 3])("with %i partitions", (partitions) => {
   const attributes = partitions === 1 ? {} : { partitions };
 
@@ -129,9 +142,38 @@ describe.each([1, 3])("with %i partitions", (partitions) => {
     expect(await repeat("plain", { children: 2 })).toEqual([containing("is not a parent")]);
     const parent = { queue: "parents", id: outer, index: 0 };
     expect(await repeat("doc", { children: 2, parent })).toEqual([
-      containing("was not sent as a child"),
+      containing("was not sent as this child"),
     ]);
   });
+
+  test.each([
+    ["its key has reached the archive", {}, archiveKeys],
+    ["its queue has new partitions", { groupId: "tenant" }, changePartitions],
+  ])(
+    "a repeated parent is compared with the original, even after that has ended and %s",
+    async (_, fields, happen) => {
+      const bench = await FanInBench.open(attributes);
+      const [outer, other] = [await bench.parent(3), await bench.parent(3)];
+      const send = (id: string, index: number, children = 0) =>
+        bench.outcomes("parents", [
+          child(id, index, { ...fields, deduplicationId: "inner", job: { children } }),
+        ]);
+      const expectComparisons = async (): Promise<void> => {
+        expect(await send(outer, 0)).toEqual(["duplicate"]);
+        expect(await send(outer, 1)).toEqual([containing("was not sent as this child")]);
+        expect(await send(other, 0)).toEqual([containing("was not sent as this child")]);
+        expect(await send(outer, 0, 5)).toEqual([
+          expect.stringMatching(/^INVALID_ARGUMENT.* of 5/),
+        ]);
+      };
+      expect(await send(outer, 0)).toEqual(["stored"]);
+      await expectComparisons();
+      expect(await bench.drain("parents")).toHaveLength(1);
+      await expectComparisons();
+      await happen(bench);
+      await expectComparisons();
+    },
+  );
 
   test("a parent with its own key can be a child", async () => {
     const bench = await FanInBench.open(attributes);
