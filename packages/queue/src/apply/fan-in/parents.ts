@@ -8,6 +8,7 @@ import { nestedMarkOf, parentMarkOf } from "../../format/dedup/key-marks.ts";
 import type { ChildProgress, FanInOptions } from "../../format/fan-in/place.ts";
 import { sequence as asSequence } from "../../format/ids.ts";
 import type { Job } from "../../format/messages/job-record.ts";
+import { messageIdRange } from "../../format/messages/message-id.ts";
 import type { Core } from "../../state/core.ts";
 import type { Located } from "../../state/message-location.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
@@ -52,12 +53,15 @@ export function markKeyedParent(
   core: Core,
   queue: QueueState,
   sequence: number,
-  { children, place }: FanInOptions,
+  { children, allowFailures, place }: FanInOptions,
 ): void {
   if (children === undefined) return;
   const message = { queueId: queue.id, sequence: asSequence(sequence) };
-  recordMark(core, queue, parentMarkOf(message, children), { sequence });
-  if (place !== undefined) recordMark(core, queue, nestedMarkOf(message, place), { sequence });
+  recordMark(core, queue, parentMarkOf(message, children, allowFailures === true), { sequence });
+  // A leader gives its Raft group the secret before it raises the feature level.
+  if (place === undefined || core.secret === undefined) return;
+  const outerId = messageIdRange(core.secret, place.queueId, { first: place.sequence, count: 1 });
+  recordMark(core, queue, nestedMarkOf(message, outerId, place.index), { sequence });
 }
 
 /** Replaces the progress of a waiting parent, and records that it has changed now. */

@@ -10,13 +10,13 @@
  * cancelled-keys.ts and purged-keys.ts explain who writes each of these marks.
  *
  * Two further marks are stored together with the key of a parent. With them, a repeated send can be compared with the
- * original even after that has ended. A *parent* mark has its number of children, and a *nested* mark its own place.
+ * original even after that has ended. A *parent* mark has its number of children and whether it allows failures, and a
+ * *nested* mark has its own place.
  */
 
 import { ByteReader, ByteWriter } from "@kqueuey/base";
 import { COMMAND } from "../commands/command.ts";
 import type { StoredMessage } from "../commands/outcome.ts";
-import type { Place } from "../fan-in/place.ts";
 import type { QueueId, Sequence } from "../ids.ts";
 import type { Key } from "../keys.ts";
 import { KEY_BYTES, KEY_WORDS, readKey } from "../keys.ts";
@@ -47,21 +47,26 @@ export function markHashOf(
   return asKeyHash(writer.view());
 }
 
-/** Returns the hash of the mark which says that a message was sent as a parent with this number of children. */
-export function parentMarkOf(message: StoredMessage, total: number): Uint8Array {
-  return withContent(markHashOf("parent", message), total);
+/** Returns the hash of the mark which says that a message was sent as a parent with these options. */
+export function parentMarkOf(
+  message: StoredMessage,
+  total: number,
+  allowFailures: boolean,
+): Uint8Array {
+  return withContent(markHashOf("parent", message), 2 * total + Number(allowFailures));
 }
 
-/** Returns the hash of the mark which says that a parent was sent as the child with this place. */
+/**
+ * Returns the hash of the mark which says that a parent was sent as the child with this place. The place is named by
+ * the outer parent's binary id, because the broker cannot find the address of a parent that has ended.
+ */
 export function nestedMarkOf(
   message: StoredMessage,
-  { queueId, sequence, index }: Place,
+  outerId: Uint8Array,
+  index: number,
 ): Uint8Array {
-  const words = [queueId, Math.floor(queueId / HIGH), sequence, Math.floor(sequence / HIGH), index];
-  return withContent(
-    markHashOf("nested", message),
-    words.reduce((sum, word) => mix(sum ^ word), 0),
-  );
+  const content = outerId.reduce<number>((sum, byte) => mix(sum ^ byte), 0) ^ index;
+  return withContent(markHashOf("nested", message), content);
 }
 
 /** Returns the key of a released mark among the deduplication records of a FIFO queue. */

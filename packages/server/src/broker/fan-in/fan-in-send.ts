@@ -1,7 +1,7 @@
 /** Sends a batch that has parents or children. */
 import { must } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import { messageId, nestedMarkOf, parentMarkOf, sequence } from "@kqueuey/queue";
+import { messageId, messageIdBytes, nestedMarkOf, parentMarkOf, sequence } from "@kqueuey/queue";
 import type { CallContext } from "../call-context.ts";
 import { mayBeRetry } from "../calls/command-outcomes.ts";
 import { throwAsPartial } from "../calls/engine-call.ts";
@@ -12,6 +12,8 @@ import type { NewMessage, SendResult } from "../new-message.ts";
 import { readResultView } from "../results/results.ts";
 import type { Sender } from "../send/sender.ts";
 import { ParentLookups } from "./parent-lookups.ts";
+
+const OTHER_PLACE = "was not sent as this child";
 
 /** Resolves the parents of the children, stores the messages, and refuses each parent that conflicts with its key. */
 export async function sendWithFanIn(
@@ -34,8 +36,12 @@ export async function sendWithFanIn(
       describeConflict(calls, { context, queue, location }, message, result),
     );
     if (conflict === undefined) return result;
-    const text = `the key of the parent belongs to message ${result.messageId}, which ${conflict}: repeat the original send, or use another key`;
-    return { ok: false, error: new KQueueyError("INVALID_ARGUMENT", text) };
+    const advice =
+      conflict === OTHER_PLACE
+        ? "use another key, because a nested parent holds only the place with which it was first sent"
+        : "repeat the original send with the same options, or use another key";
+    const text = `the key of the parent belongs to message ${result.messageId}, which ${conflict}: ${advice}`;
+    return { ok: false, error: message.refusal ?? new KQueueyError("INVALID_ARGUMENT", text) };
   });
   return Promise.all(checked).catch(throwAsPartial);
 }
@@ -44,7 +50,7 @@ export async function sendWithFanIn(
 async function describeConflict(
   calls: QueueCalls,
   call: QueueCall,
-  { job, place }: NewMessage,
+  { job }: NewMessage,
   sent: Extract<SendResult, { ok: true }>,
 ): Promise<string | undefined> {
   const { context, queue, location } = call;
@@ -60,18 +66,22 @@ async function describeConflict(
     return "was not sent to this queue as a parent";
   }
   const message = { queueId: holder.queueId, sequence: stored };
-  if (!(await calls.isRecorded(context, holder.group, parentMarkOf(message, total)))) {
+  const hasMark = (mark: Uint8Array): Promise<boolean> =>
+    calls.isRecorded(context, holder.group, mark);
+  const allowFailures = job?.allowFailures === true;
+  if (!(await hasMark(parentMarkOf(message, total, allowFailures)))) {
+    if (await hasMark(parentMarkOf(message, total, !allowFailures)))
+      return allowFailures ? "does not allow failures" : "allows failures, unlike this send";
     const { status, children } = await readResultView(calls, call, parseMessageId(sent.messageId));
-    if (children !== undefined)
-      return children.total === total
-        ? undefined
-        : `has ${children.total} children instead of ${total}`;
-    return status === "waiting" || status === "running"
-      ? "is not a parent"
-      : `has ended, and was not a parent of ${total} children`;
+    if (children === undefined)
+      return status === "waiting" || status === "running"
+        ? "is not a parent"
+        : `has ended, and was not a parent of ${total} children`;
+    if (children.total !== total) return `has ${children.total} children instead of ${total}`;
   }
+  if (job?.parent === undefined) return undefined;
+  const outerId = messageIdBytes(job.parent.id);
   const isSameChild =
-    place === undefined ||
-    (await calls.isRecorded(context, holder.group, nestedMarkOf(message, place)));
-  return isSameChild ? undefined : "was not sent as this child";
+    outerId !== undefined && (await hasMark(nestedMarkOf(message, outerId, job.parent.index ?? 0)));
+  return isSameChild ? undefined : OTHER_PLACE;
 }

@@ -175,6 +175,39 @@ describe.each([1, 3])("with %i partitions", (partitions) => {
     },
   );
 
+  test.each([true, false])(
+    "a parent with allowFailures %s refuses a repeat with the other value, even after it has ended",
+    async (allowFailures) => {
+      const bench = await FanInBench.open(attributes);
+      const send = (job: JobOptions) =>
+        bench.outcomes("parents", [
+          message("parent", { deduplicationId: "k", job: { children: 0, ...job } }),
+        ]);
+      const refusal = containing(
+        allowFailures ? "which allows failures" : "does not allow failures",
+      );
+      expect(await send({ allowFailures })).toEqual(["stored"]);
+      for (const waiting of [1, 0]) {
+        expect(await send({ allowFailures: !allowFailures })).toEqual([refusal]);
+        expect(await send({ allowFailures })).toEqual(["duplicate"]);
+        expect(await bench.drain("parents")).toHaveLength(waiting);
+      }
+    },
+  );
+
+  test("a nested parent that names no waiting place is a duplicate only of the holder of that place", async () => {
+    const bench = await FanInBench.open(attributes);
+    const outer = await bench.parent(1);
+    const send = (id: string, index: number) =>
+      bench.outcomes("parents", [child(id, index, { deduplicationId: "k", job: { children: 1 } })]);
+    expect(await send(outer, 0)).toEqual(["stored"]);
+    expect(await send(outer, 1)).toEqual([containing("the child has the index 1")]);
+    expect(await send("text", 0)).toEqual([containing("the id of a parent")]);
+    expect(await send(ABSENT_ID, 0)).toEqual([containing("PARENT_NOT_WAITING")]);
+    await bench.cancel("parents", outer);
+    expect(await send(outer.toUpperCase(), 0)).toEqual(["duplicate"]);
+  });
+
   test("a parent with its own key can be a child", async () => {
     const bench = await FanInBench.open(attributes);
     const nested = child(await bench.parent(1), 0, { deduplicationId: "k", job: { children: 1 } });
