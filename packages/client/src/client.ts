@@ -28,6 +28,7 @@ import type {
   ImportedMessage,
   ImportResult,
 } from "./api/export-types.ts";
+import type { FanOutResult } from "./api/fan-out-types.ts";
 import type { FindOptions, FoundPage } from "./api/find-types.ts";
 import type {
   Explanation,
@@ -275,7 +276,7 @@ class PooledClient implements ClusterClient {
     return new TypedQueue(queue, new DataSchema(name, options.schema));
   }
 
-  fanOut(fanOut: unknown, options: CallOptions = {}): Promise<{ readonly messageId: string }> {
+  fanOut(fanOut: unknown, options: CallOptions = {}): Promise<FanOutResult> {
     return this.#fanOuts.run(fanOut, options);
   }
 

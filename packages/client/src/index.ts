@@ -54,7 +54,7 @@ export type {
   ImportResult,
   SendOrder,
 } from "./api/export-types.ts";
-export type { FanOut, FanOutMessage, FanOutTarget } from "./api/fan-out-types.ts";
+export type { FanOut, FanOutMessage, FanOutResult, FanOutTarget } from "./api/fan-out-types.ts";
 export type { Filter, FilterCondition } from "./api/filter-types.ts";
 export type { FindOptions, FoundMessage, FoundPage, SearchGap } from "./api/find-types.ts";
 export type {

@@ -404,7 +404,7 @@ export const STACK_BUGS: readonly StackBug[] = [
   }),
   bug("repeated-fan-out-sends-no-children", "released-parents", {
     file: "client/src/handles/fan-outs.ts",
-    find: "const { messageId } = await this.#deps.queue(queue).send(message, options);",
+    find: "const { messageId, duplicate } = await this.#deps.queue(queue).send(message, options);",
     replace:
       "const { messageId, duplicate } = await this.#deps.queue(queue).send(message, options); if (duplicate) return { messageId };",
     tuning: fanIn("return"),

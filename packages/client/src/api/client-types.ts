@@ -8,7 +8,7 @@ import type {
   WithDeadLetterQueue,
 } from "./attribute-types.ts";
 import type { ExportedPage, ExportOptions, ImportedMessage, ImportResult } from "./export-types.ts";
-import type { FanOut, FanOutTarget } from "./fan-out-types.ts";
+import type { FanOut, FanOutResult, FanOutTarget } from "./fan-out-types.ts";
 import type { FindOptions, FoundPage } from "./find-types.ts";
 import type {
   Explanation,
@@ -143,13 +143,13 @@ export interface ClusterClient extends AsyncDisposable {
    * id when all are stored. Every message is validated, and every queue looked up, before the first is sent.
    *
    * After an error or a crash, repeat the call with the same key and the same children within 24 hours. It stores only
-   * what is missing, and succeeds if the parent has already run. It rejects if the number of children differs, and in
-   * the handler of a job that is itself a child. `timeoutMs` applies to each request.
+   * what is missing, and succeeds if the parent has already run. It rejects if the number of children or
+   * `allowFailures` differs, and in the handler of a job that is itself a child. `timeoutMs` applies to each request.
    */
   fanOut<ParentQueue extends FanOutTarget, ChildQueues extends readonly FanOutTarget[] | []>(
     fanOut: FanOut<ParentQueue, ChildQueues>,
     options?: CallOptions,
-  ): Promise<{ readonly messageId: string }>;
+  ): Promise<FanOutResult>;
   /**
    * Creates a queue. Resolves to `created: false` if it already exists with the same attributes, and rejects with
    * `QUEUE_EXISTS` if it exists with different ones.

@@ -30,12 +30,20 @@ export interface FanOut<
     >
   >;
   /**
-   * Up to 100,000 messages, each with its `queue`. The position in this array is the child's index. A child may have a
-   * `key` only if it is itself a parent, with the option `children`.
+   * Up to 100,000 messages, each with its `queue`. The position in this array is the child's index. A child that is
+   * itself a parent has the options `children` and `key`. No other child may have a `key`.
    */
   readonly children: {
     readonly [Index in keyof ChildQueues]: { readonly queue: ChildQueues[Index] } & Uninferred<
       FanOutMessage<ChildQueues[Index], Pick<FanInOptions, "children" | "allowFailures">>
     >;
   };
+}
+
+/** The result of {@link ClusterClient.fanOut}. */
+export interface FanOutResult {
+  /** The id of the parent. */
+  readonly messageId: string;
+  /** Present and `true` if an earlier call had stored the parent, as it always has for a nested parent. */
+  readonly duplicate?: boolean;
 }

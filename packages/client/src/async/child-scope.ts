@@ -1,6 +1,6 @@
 /**
- * Lets `fanOut` find out that it was called by the handler of a child. Such a call would not keep the child's parent
- * waiting, so the parent would run on incomplete work.
+ * Lets the client find out that the handler of a child sends a new parent. That message would not keep the child's own
+ * parent waiting, which would then run on incomplete work.
  *
  * The storage is shared by all clients, because a handler may send with another client than its worker's. Node.js
  * tracks promises for it only after its first use, so programs without children pay nothing.

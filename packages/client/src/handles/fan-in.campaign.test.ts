@@ -78,11 +78,11 @@ describe("fanOut", () => {
     await expect(client.fanOut({ ...fanOut, children: childrenOf(2) })).rejects.toThrow(
       /3 children/,
     );
-    expect(await client.fanOut(fanOut)).toEqual({ messageId });
+    expect(await client.fanOut(fanOut)).toEqual({ messageId, duplicate: true });
     expect(await textsIn(client, "other")).toEqual(["1", "0", "2"]);
     client.queue("other").work(() => undefined);
     await nextParent(cluster);
-    expect(await client.fanOut(fanOut)).toEqual({ messageId });
+    expect(await client.fanOut(fanOut)).toEqual({ messageId, duplicate: true });
     expect([await textsIn(client, "q"), await textsIn(client, "other")]).toEqual([[], []]);
   });
 
@@ -93,7 +93,10 @@ describe("fanOut", () => {
     const now = { delayMs: 0 };
     await expect(queue.reschedule(messageId, now)).rejects.toMatchObject({ code: "UNSAFE" });
     expect(await queue.reschedule(messageId, now, { acceptIncomplete: true })).toBe("rescheduled");
-    expect(await client.fanOut({ parent: PARENT, children: childrenOf(2) })).toEqual({ messageId });
+    expect(await client.fanOut({ parent: PARENT, children: childrenOf(2) })).toEqual({
+      messageId,
+      duplicate: true,
+    });
     const other = client.queue("other");
     const sends = [
       "first",
@@ -114,7 +117,8 @@ describe("fanOut", () => {
     const fanOut = { parent: PARENT, children: childrenOf(3) };
     const error = await client.fanOut(fanOut).catch((thrown: unknown) => thrown);
     await client.setQueueAttributes("other", { maxMessages: 10 });
-    expect(error).toMatchObject({ code: "QUEUE_FULL", details: await client.fanOut(fanOut) });
+    const { messageId } = await client.fanOut(fanOut);
+    expect(error).toMatchObject({ code: "QUEUE_FULL", details: { messageId } });
     expect(await textsIn(client, "other")).toEqual(["0", "1", "2"]);
   });
 
@@ -122,7 +126,8 @@ describe("fanOut", () => {
     const cluster = await startJobCluster();
     const { client } = cluster;
     const inner = { queue: "q", body: "inner", key: "inner" };
-    await client.fanOut({ parent: PARENT, children: [{ ...inner, children: 2 }] });
+    const outer = await client.fanOut({ parent: PARENT, children: [{ ...inner, children: 2 }] });
+    expect(Object.keys(outer)).toEqual(["messageId"]);
     await client.fanOut({ parent: inner, children: childrenOf(2) });
     await client.fanOut({ parent: { ...PARENT, body: "empty", key: "empty" }, children: [] });
     expect((await nextParent(cluster))?.text).toBe("empty");
@@ -131,15 +136,71 @@ describe("fanOut", () => {
     expect((await nextParent(cluster))?.text).toBe("parent");
   });
 
-  test("fanOut throws in the handler of a child, and in no other handler", async () => {
+  test("a nested parent whose key is in use is refused, and a call with a new key fills its place", async () => {
+    const cluster = await startJobCluster();
+    const { client, queue } = cluster;
+    const nest = (key: string) =>
+      client.fanOut({
+        parent: PARENT,
+        children: [{ queue: "other", body: key, key, children: 0 }],
+      });
+    await nest("first");
+    await queue.cancel({ key: PARENT.key });
+    await expect(nest("first")).rejects.toThrow(/was refused, so correct that child.*another key/);
+    await nest("second");
+    client.queue("other").work(() => undefined);
+    expect((await nextParent(cluster))?.children).toMatchObject({ done: 1 });
+  });
+
+  test("a job that is no child can discover the counts, and can repeat its nested fan-outs", async () => {
+    const cluster = await startJobCluster();
+    const { client } = cluster;
+    await client.createQueue("plans");
+    const errors: unknown[] = [];
+    let attempts = 0;
+    const plan = async ({ text = "" }: Message): Promise<void> => {
+      const inner = { queue: "other", body: "inner", key: "inner" };
+      const count = Number(text);
+      await client.fanOut({ parent: PARENT, children: [{ ...inner, children: count }] });
+      if (++attempts === 1) throw new Error("interrupted");
+      await client.fanOut({ parent: inner, children: childrenOf(count) });
+    };
+    client.queue("plans").work(plan, { onError: (error) => void errors.push(error) });
+    client.queue("other").work(() => undefined);
+    await client.queue("plans").send("3");
+    expect((await nextParent(cluster))?.children).toMatchObject({ done: 1 });
+    expect(errors).toHaveLength(1);
+  });
+
+  test("an expired child is not sent again, but a nested parent without children can fill its place", async () => {
+    const cluster = await startJobCluster();
+    const { client, kq } = cluster;
+    const fanOut = { parent: PARENT, children: [{ queue: "other", body: "a", ttlMs: 1_000 }] };
+    const { messageId: id } = await client.fanOut(fanOut);
+    await kq.advance("5s");
+    await untilCounts(cluster, id, { done: 0, failed: 1 });
+    await client.fanOut(fanOut);
+    expect(await textsIn(client, "other")).toEqual([]);
+    const parent = { queue: "q", id, index: 0 };
+    await client.queue("other").send({ body: "a", parent, key: "again", children: 0 });
+    client.queue("other").work(() => undefined);
+    expect((await nextParent(cluster))?.children).toMatchObject({ done: 1, failed: 0 });
+  });
+
+  test("a new parent is refused in the handler of a child, and in no other handler", async () => {
     const { kq, client } = await startJobCluster();
     await client.createQueue("batches");
-    const outcomes: Record<string, string> = {};
+    const outcomes: Record<string, string[]> = {};
     const sender = kq.client();
     const nest = async ({ text }: Message): Promise<void> => {
       await client.describeQueue("q");
-      const call = sender.fanOut({ parent: { ...PARENT, key: text }, children: [] });
-      outcomes[text] = await call.then(() => "sent", String);
+      const parent = { body: "inner", children: 0 };
+      const calls: Promise<unknown>[] = [
+        sender.fanOut({ parent: { ...PARENT, key: text }, children: [] }),
+        sender.queue("q").send(parent),
+        sender.queue("q").sendBatch([parent]),
+      ];
+      outcomes[text] = await Promise.all(calls.map((call) => call.then(() => "sent", String)));
     };
     const children = [...childrenOf(1), { queue: "batches", body: "batch" }];
     await client.fanOut({ parent: PARENT, children });
@@ -147,8 +208,8 @@ describe("fanOut", () => {
     client.queue("other").work(nest, { concurrency: 1 });
     client.queue("batches").work(batchHandler((messages) => Promise.all(messages.map(nest))));
     await kq.until(() => Object.keys(outcomes).length === 3);
-    const refusal = expect.stringContaining("the handler of a child");
-    expect(outcomes).toEqual({ 0: refusal, batch: refusal, plain: "sent" });
+    const refusals = Array(3).fill(expect.stringContaining("the handler of a child"));
+    expect(outcomes).toEqual({ 0: refusals, batch: refusals, plain: Array(3).fill("sent") });
   });
 });
 

@@ -16,11 +16,11 @@ import {
 } from "@kqueuey/contract";
 import type { Admin } from "../admin/admin.ts";
 import type { CallOptions } from "../api/call-options.ts";
+import type { FanOutResult } from "../api/fan-out-types.ts";
 import type { NewMessage, ParentRef } from "../api/new-message.ts";
 import type { QueueHandle } from "../api/queue-handle-types.ts";
 import type { Timers } from "../api/transport.ts";
 import { allSettledOrThrow } from "../async/all-settled.ts";
-import { isInChildScope } from "../async/child-scope.ts";
 import { toOutgoingMessage } from "../producer/outgoing-message.ts";
 import {
   CALL_RULES,
@@ -63,7 +63,7 @@ export class FanOuts {
     this.#deps = deps;
   }
 
-  async run(fanOut: unknown, given: CallOptions): Promise<{ readonly messageId: string }> {
+  async run(fanOut: unknown, given: CallOptions): Promise<FanOutResult> {
     const options = checkOptions("fanOut", given, CALL_RULES);
     const { parent, children } = checkFanOut(fanOut);
     const queue = queueNameOf(parent);
@@ -71,8 +71,8 @@ export class FanOuts {
     this.#validate(queue, message);
     const shares = await this.#validateChildren(children, queue);
     await forEachShare(shares, (share) => this.#checkQueue(share, options));
-    // The cluster refuses a repeated parent that has another number of children.
-    const { messageId } = await this.#deps.queue(queue).send(message, options);
+    // The cluster refuses a repeated parent that differs from the original.
+    const { messageId, duplicate } = await this.#deps.queue(queue).send(message, options);
     const stored = { queue, id: messageId };
     try {
       await forEachShare(shares, (share) =>
@@ -82,7 +82,7 @@ export class FanOuts {
       const error = KQueueyError.from(thrown);
       if (error.code !== "PARENT_NOT_WAITING") throw incompleteError(error, messageId);
     }
-    return { messageId };
+    return duplicate === true ? { messageId, duplicate } : { messageId };
   }
 
   /** Returns the size of a message. Throws if the client or the cluster would refuse it. */
@@ -106,7 +106,7 @@ export class FanOuts {
         const queue = queueNameOf(child);
         const parent = { queue: parentQueue, id: "", index };
         const bytes = this.#validate(queue, await serialise(child, { parent }));
-        if (typeof child.key === "string") addUniqueKey(keys, queue, child.key);
+        if ((child.children ?? undefined) !== undefined) addNestedKey(keys, queue, child.key);
         const share = shares.get(queue) ?? { queue, children: [], largest: { index, bytes } };
         shares.set(queue, share);
         share.children.push({ index, child });
@@ -138,12 +138,6 @@ function checkFanOut(fanOut: unknown): {
   readonly parent: Addressed;
   readonly children: readonly unknown[];
 } {
-  if (isInChildScope()) {
-    const text =
-      "fanOut was called by the handler of a child, whose parent would not wait for the new messages: " +
-      "send the inner parent as a child with children and a key, and call fanOut with that key outside this handler";
-    throw new KQueueyError("INVALID_ARGUMENT", text);
-  }
   if (!isRecord(fanOut))
     throw invalidValue("the argument of fanOut", fanOut, "an object with parent and children");
   rejectUnknownOptions("fanOut", fanOut, { parent: checkedLater, children: checkedLater });
@@ -192,8 +186,14 @@ function serialise(
   return queue instanceof BaseQueue ? queue.serialise(message) : message;
 }
 
-/** The second of two nested parents with one key would be dropped, and its place would never be filled. */
-function addUniqueKey(keys: Set<string>, queue: string, key: string): void {
+/** Throws unless a nested parent has a key of its own, by which a later call can add its children. */
+function addNestedKey(keys: Set<string>, queue: string, key: unknown): void {
+  if (typeof key !== "string")
+    throw invalidValue(
+      "the key of a nested parent",
+      key,
+      "a string, so that a second fanOut with that key can send its children",
+    );
   const entry = `${queue} ${key}`;
   if (keys.has(entry))
     throw invalidValue("the key", key, "different from that of every other child");
@@ -222,6 +222,11 @@ function childError(index: number, cause: KQueueyError): KQueueyError {
 }
 
 function incompleteError(cause: KQueueyError, messageId: string): KQueueyError {
-  const text = `the parent ${messageId} is stored, but some of its children may not be, so repeat the call or cancel the parent: ${cause.message}`;
+  // An unchanged call would be refused again, for example if the key of a nested parent is in use.
+  const advice =
+    cause.code === "INVALID_ARGUMENT"
+      ? "one of its children was refused, so correct that child and repeat the call,"
+      : "some of its children may not be, so repeat the call";
+  const text = `the parent ${messageId} is stored, but ${advice} or cancel the parent: ${cause.message}`;
   return new KQueueyError(cause.code, text, { details: { messageId }, cause });
 }

@@ -8,6 +8,7 @@ import {
   usesFanIn,
 } from "@kqueuey/contract";
 import type { FanInOptions, GivenOptions, ParentRef } from "../api/new-message.ts";
+import { isInChildScope } from "../async/child-scope.ts";
 import {
   checkQueueName,
   checkValues,
@@ -21,9 +22,18 @@ import { rejectUnknownOptions } from "../validation/unknown-options.ts";
 /** Names these options in the error for a node of the previous release, which would ignore them. */
 export const FAN_IN_FEATURE = "parents and children";
 
+const IN_CHILD_HANDLER =
+  "the handler of a child cannot send a new parent, because the child's own parent would not wait for it: " +
+  "find all numbers of children in a job that is not a child, and send nested parents from there";
+
+const isChildCount = integerInRange(JOB_LIMITS.children);
+
 /** The rules for the fan-in options of a message. */
 export const FAN_IN_OPTIONS: RulesOf<FanInOptions> = {
-  children: integerInRange(JOB_LIMITS.children),
+  children: (value) =>
+    Array.isArray(value)
+      ? "a number: send the messages themselves with fanOut, in one call for each parent or nested parent"
+      : isChildCount(value),
   allowFailures: oneOf(true, false),
   parent: (value) => (isRecord(value) ? undefined : "an object with queue, id and index"),
   inheritsParent: oneOf(true, false),
@@ -85,6 +95,8 @@ export function withFanInOptions(
       ? "a published message cannot be a parent or a child, because it has many copies: send it to a queue"
       : describeInvalidFanIn({ job: all, delayMs, deduplicationId: key }, { isFifo, isFollowUp });
   if (problem !== undefined) throw new KQueueyError("INVALID_ARGUMENT", problem);
+  if (all.children !== undefined && all.parent === undefined && isInChildScope())
+    throw new KQueueyError("INVALID_ARGUMENT", IN_CHILD_HANDLER);
   return all;
 }
 

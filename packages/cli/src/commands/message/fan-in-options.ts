@@ -39,10 +39,10 @@ export function fanInOptionsOf(
       '--children and --parent apply to a single message: with --jsonl, give each line its own "parent"',
     );
   }
-  // `kqueuey work` sets this variable, and `fanOut` of the client has the same rule.
+  // `kqueuey work` sets this variable, and the client has the same rule.
   if (parent === undefined && env["KQUEUEY_HAS_PARENT"] === "true") {
     throw new UsageError(
-      "this job is a child, and its parent would not wait for a new parent: send the inner parent as a child with --children and --key, and send its children outside this job",
+      "this job is a child, and its parent would not wait for a new parent: find all numbers of children in a job that is not a child, and send nested parents from there",
     );
   }
   return { children, allowFailures, parent };
