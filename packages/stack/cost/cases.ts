@@ -2,7 +2,7 @@
 import { assert, must } from "@kqueuey/base";
 import { batchHandler, type ClusterClient } from "@kqueuey/client";
 import type { StackCluster } from "../src/cluster/stack-cluster.ts";
-import { queueUrl } from "../src/run/aws-ports.ts";
+import { queueUrl } from "../src/workload/aws-ports.ts";
 import type { Load, Script } from "./load.ts";
 
 /** One workload. A case whose script sends nothing is counted per second, and every other case per job. */

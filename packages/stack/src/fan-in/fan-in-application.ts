@@ -7,7 +7,7 @@ import { must } from "@kqueuey/base";
 import type { AccessKey, ClusterClient } from "@kqueuey/client";
 import { unfinished } from "@kqueuey/sim";
 import type { AppProcess } from "../cluster/app-process.ts";
-import { createKey } from "../run/access-keys.ts";
+import { createKey } from "../workload/access-keys.ts";
 import { RETRY } from "../workload/managed-worker.ts";
 import { type FanInContext, LEASE_MS, QUEUE_PREFIX, STAGES } from "./fan-in-context.ts";
 import type { Stage, Task } from "./task-ledger.ts";

@@ -8,7 +8,7 @@ import {
   type MessageContext,
 } from "@kqueuey/client";
 import type { AppProcess } from "../cluster/app-process.ts";
-import { awsPortsOf } from "../run/aws-ports.ts";
+import { awsPortsOf } from "../workload/aws-ports.ts";
 import { STALE_HANDLE_CODES } from "../workload/consumer-api.ts";
 import type { AwsPorts } from "../workload/ports.ts";
 import { type FanInContext, LEASE_MS, STAGES } from "./fan-in-context.ts";

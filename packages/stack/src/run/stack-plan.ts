@@ -12,9 +12,9 @@ import type {
 } from "../cluster/stack-fault.ts";
 import { drawFanIn, type FanInPlan } from "../fan-in/fan-in-plan.ts";
 import { drawIncident, type IncidentPlan } from "../incidents/incident-plan.ts";
+import type { KeyChange } from "../workload/access-keys.ts";
 import type { WorkerAction } from "../workload/job-workload.ts";
 import { allowsPartitions, drawWorkload, type WorkloadPlan } from "../workload/workload-plan.ts";
-import type { KeyChange } from "./access-keys.ts";
 import { FLOOD_MEMORY_BYTES, FLOOD_SEGMENT_BYTES, type FloodPlan, type Hop } from "./flood.ts";
 import type { UniquePlan } from "./unique-jobs.ts";
 

@@ -2,8 +2,13 @@
  * A simulated client that does what `fanOut` and the broker do: it sends a parent, resolves its id to an address, and
  * sends the children in batches. The batches also contain messages without a place, so that both kinds share pages.
  */
-import { CHILDREN_MAX, type ParentAddress, type Place, PRIORITIES } from "@kqueuey/queue";
-import { BLOCK_PLACES } from "../../auditor/jobs/fan-in-commands.ts";
+import {
+  BLOCK_PLACES,
+  CHILDREN_MAX,
+  type ParentAddress,
+  type Place,
+  PRIORITIES,
+} from "@kqueuey/queue";
 import type { MessageId } from "../../history/event.ts";
 import type { KnownQueue } from "../commands.ts";
 import { type Client, happens, type WorkloadContext } from "../context.ts";

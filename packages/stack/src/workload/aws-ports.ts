@@ -2,7 +2,7 @@
 import type { AccessKey } from "@kqueuey/client";
 import type { AppProcess, TextResponse } from "../cluster/app-process.ts";
 import { urlOf } from "../cluster/node-server.ts";
-import type { AwsPorts } from "../workload/ports.ts";
+import type { AwsPorts } from "./ports.ts";
 
 const ACCOUNT = "000000000000";
 
