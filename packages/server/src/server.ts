@@ -9,7 +9,7 @@
 import { nodeId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { NodeEvents, NodeReport } from "@kqueuey/replica";
-import { METADATA_GROUP, NodeEngine, REPLICA_BEHIND } from "@kqueuey/replica";
+import { METADATA_GROUP, NodeEngine, REPLICA_BEHIND, UNREADY } from "@kqueuey/replica";
 import type { OpenRejection, SyncMode } from "@kqueuey/storage";
 import { PeerRelay } from "./api/admin/peer-relay.ts";
 import { leaderOfQueue } from "./api/rpc/leader-hint.ts";
@@ -18,7 +18,6 @@ import { NodeAccess } from "./auth/node-access.ts";
 import { loadAuthenticator } from "./auth/sigv4/load-authenticator.ts";
 import type { BackupScheduler } from "./backup/automatic/backup-scheduler.ts";
 import { ReplicatedSettings } from "./broker/queues/replicated-settings.ts";
-import { UNREADY } from "./broker/status/group-health.ts";
 import { clientSchemeOf } from "./config/load.ts";
 import { formatAddress } from "./config/parse.ts";
 import type { ServerConfig } from "./config/spec.ts";
@@ -514,6 +513,8 @@ class ServerNode implements RunningServer {
 
   #unreadyReason({ ignoresDrain = false } = {}): string | undefined {
     if (this.#stopping !== undefined) return "stopping";
+    // The peer port opens first, and the client port then waits for the edges to start.
+    if (this.#clientPort === 0) return "starting: opening the client port";
     if (!ignoresDrain && this.#draining.isOutOfService(this.#peerReports)) {
       return `drained by an operator: undo with kqueuey cluster drain ${this.#config.nodeId} --undo`;
     }

@@ -6,6 +6,9 @@ import type { NodeEvents } from "../api/node-config.ts";
 import type { NodeReport } from "./peer-status.ts";
 import { whyNotCounted } from "./voter-readiness.ts";
 
+/** The condition of a node that is not ready for a reason other than lag. */
+export const UNREADY = "node.unready";
+
 /** The delay before the first log message. An election, a leader restart and a normal start all take less. */
 const LOG_AFTER_MS = 5_000;
 /** The interval at which an unchanged reason is logged again. */

@@ -9,6 +9,7 @@ import type { Channel, EnginePorts, Net } from "../api/ports.ts";
 import { ClusterHealth } from "../health/cluster-health.ts";
 import { DiskSpace } from "../health/disk-space.ts";
 import { type NodeReport, PeerStatusTracker } from "../health/peer-status.ts";
+import { UNREADY } from "../health/readiness.ts";
 import { REPLICA_BEHIND, ReplicaLag } from "../health/replica-lag.ts";
 import { StatusReporter } from "../health/status-reporter.ts";
 import { PeerLinks } from "../links/peer-links.ts";
@@ -127,6 +128,9 @@ export class NodePeers {
   reportOf(id: NodeId, nowMs: MonotonicMs): NodeReport {
     if (id === this.#id) return this.statusReporter.build();
     const report = this.statuses.report(id, nowMs);
+    // A peer counts as healthy for a moment after its connection has closed, although it may have stopped.
+    if (report.healthy && !this.features.hasReported(id))
+      return { ...report, conditions: [UNREADY] };
     const { conditions } = report;
     const isLagging = this.#deps.groups.reportOf(id)?.hasUnreportedLag === true;
     if (!isLagging || conditions?.includes(REPLICA_BEHIND) !== false) return report;

@@ -9,9 +9,9 @@ import {
   type NodeEngine,
   type NodeReport,
   REPLICA_BEHIND,
+  UNREADY,
 } from "@kqueuey/replica";
 import type { ClusterSettings } from "../broker/settings/cluster-settings.ts";
-import { UNREADY } from "../broker/status/group-health.ts";
 
 /** Returns true if the node is reachable and reports that it is ready, apart from any lag. */
 export function isServing({ healthy, role, conditions = [] }: NodeReport): boolean {

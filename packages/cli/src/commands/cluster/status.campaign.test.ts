@@ -52,6 +52,7 @@ test.each([
   ["certificate.ends", 0],
   ["certificate.expired", 4],
   ["replica.behind", 4],
+  ["node.unready", 4],
 ])("with the condition %s, --check exits with %d", async (condition, code) => {
   const t = setUp({ outIsTerminal: false });
   t.spy.stubStatus([{ conditions: [condition] }]);

@@ -24,6 +24,13 @@ interface Options extends ClusterOptions {
 /** It is shorter than the second after which a waiting call prints a notice. */
 const ADVICE_TIMEOUT_MS = 900;
 
+/**
+ * The conditions that fail `--check`. Scripts restart the next node once the check passes, so every node must serve
+ * clients and be caught up. Established connections outlive a certificate, so its node can look healthy although new
+ * connections fail.
+ */
+const FAILING_CONDITIONS = ["node.unready", "replica.behind", "certificate.expired"];
+
 /** Registers `kqueuey cluster status`. */
 export function addClusterStatus(parent: Command, context: CliContext): void {
   const command = parent
@@ -36,7 +43,7 @@ export function addClusterStatus(parent: Command, context: CliContext): void {
     )
     .option(
       "--check",
-      `exit with ${EXIT_CODE.unavailable} unless all nodes are healthy and caught up, no certificate has expired, and every queue has a leader`,
+      `exit with ${EXIT_CODE.unavailable} unless all nodes are ready and caught up, no certificate has expired, and every queue has a leader`,
     );
   addClusterOptions(command, [
     "kqueuey cluster status",
@@ -58,10 +65,8 @@ async function clusterStatus(context: CliContext, options: Options): Promise<voi
 
 function isHealthy({ leader, nodes, groups = [] }: ClusterStatus): boolean {
   const hasLeaders = groups.every((group) => group.isFounding || group.leader !== undefined);
-  // Established connections outlive a certificate, so its node can look healthy although new connections fail.
-  if (nodes.some(({ conditions }) => conditions.includes("certificate.expired"))) return false;
-  // Scripts restart the next node once this check passes, which would stall the groups of a node that is behind.
-  if (nodes.some(({ conditions }) => conditions.includes("replica.behind"))) return false;
+  if (nodes.some(({ conditions }) => conditions.some((name) => FAILING_CONDITIONS.includes(name))))
+    return false;
   return leader !== undefined && hasLeaders && nodes.every(({ healthy }) => healthy);
 }
 

@@ -120,3 +120,12 @@ test.each([
     });
   },
 );
+
+test("a node is reported as unready as soon as its connection has closed", async () => {
+  const cluster = new MemoryCluster({ nodes: 3, placement: { isDisabled: true } });
+  const stopped = cluster.nodes.findLast((node) => node !== cluster.leader);
+  if (stopped !== undefined) cluster.crash(stopped);
+  const { nodes, failuresTolerated } = await cluster.broker.clusterStatus(call);
+  const unready = nodes.filter(({ conditions }) => conditions.includes("node.unready"));
+  expect([unready.map(({ id }) => id), failuresTolerated]).toEqual([[stopped?.id], 0]);
+});

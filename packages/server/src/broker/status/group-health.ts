@@ -6,11 +6,8 @@
 import type { NodeId } from "@kqueuey/base";
 import { type Membership, majoritySize } from "@kqueuey/raft";
 import type { GroupPlacement, NodeEngine, NodeReport } from "@kqueuey/replica";
-import { METADATA_GROUP, REPLICA_BEHIND } from "@kqueuey/replica";
+import { METADATA_GROUP, REPLICA_BEHIND, UNREADY } from "@kqueuey/replica";
 import type { GroupStatus } from "../broker.ts";
-
-/** The condition of a node that is not ready for a reason other than lag. The engine logs the reason. */
-export const UNREADY = "node.unready";
 
 /** What a node knows about the groups. */
 export interface GroupKnowledge {
