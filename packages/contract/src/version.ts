@@ -147,7 +147,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 24,
-    schemas: "0d2e3d0927b5d145",
+    schemas: "5960064e39d55217",
     summary:
       "A retention that is off, lists of queues by retention, interruptions, " +
       "whether a subscription keeps its copies, the source in lists and cancellations of move tasks, " +

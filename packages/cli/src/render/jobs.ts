@@ -122,11 +122,12 @@ export function renderJobDetails(job: JobDetails | undefined): string {
 
 /** Returns the rows that describe a message as a parent or a child. */
 export function fanInPairs(job: JobDetails | undefined): readonly Pair[] {
-  const { children, childrenUnchangedMs: ms, hasParent } = job ?? {};
+  const { children, childrenUnchangedMs: ms, hasParent, parentId, childIndex } = job ?? {};
   return definedPairs([
     ...childPairs(children),
     ["unchanged for", ms === undefined ? undefined : formatShortDuration(ms)],
-    ["parent", hasParent && "this message is a child"],
+    ["parent", hasParent && (parentId ?? "this message is a child")],
+    ["child index", childIndex?.toString()],
   ]);
 }
 

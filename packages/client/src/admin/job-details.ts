@@ -16,6 +16,7 @@ export function jobCountsOf({ $typeName, $unknown, ...counts }: CountsMessage): 
 /** Converts the job details of a message. */
 export function jobDetailsOf(message: DetailsMessage): JobDetails {
   const { slot, expiresInMs, progress, keepsResult, children, childrenUnchangedMs } = message;
+  const { parentId, childIndex = 0 } = message;
   return {
     priority: priorityOf(message.priority),
     slot,
@@ -35,6 +36,7 @@ export function jobDetailsOf(message: DetailsMessage): JobDetails {
     ...(children && { children: childCountsOf(children) }),
     ...(childrenUnchangedMs !== undefined && { childrenUnchangedMs: Number(childrenUnchangedMs) }),
     ...(message.hasParent && { hasParent: true }),
+    ...(parentId !== undefined && { parentId, childIndex }),
   };
 }
 

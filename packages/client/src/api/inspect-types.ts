@@ -221,7 +221,7 @@ export interface QueueStats {
   readonly maxMessages?: number;
   /** Present if the responding node sends its audit records to this queue. */
   readonly isAuditQueue?: boolean;
-  /** The waiting parents whose counts of children have not changed for a day. Absent if it is 0. */
+  /** The parents that wait only for failed children, or have not changed for a day. Absent if it is 0. */
   readonly stalledParents?: number;
   /** Deliveries per second that failed or whose lease expired, averaged like the other rates. Absent if it is 0. */
   readonly failedPerSecond?: number;
@@ -300,6 +300,10 @@ export interface JobDetails {
   readonly childrenUnchangedMs?: number;
   /** Present if a parent waits for this message. */
   readonly hasParent?: true;
+  /** The message id of that parent. Absent if this message has inherited its place or is itself a parent. */
+  readonly parentId?: string;
+  /** With `parentId`, the index of this message among its parent's children. */
+  readonly childIndex?: number;
 }
 
 /** One failed attempt to process a message. */

@@ -211,7 +211,8 @@ function jobDetailsOf(job: JobDetails | undefined): [string, string][] {
   if (job.children !== undefined) facts.push(["Children", describeChildCounts(job.children)]);
   const failed = job.children && describeFailedChildren(job.children);
   if (failed !== undefined) facts.push(["Failed children", failed]);
-  if (job.hasParent) facts.push(["Parent", "This message is a child."]);
+  if (job.hasParent) facts.push(["Parent", job.parentId ?? "This message is a child."]);
+  if (job.childIndex !== undefined) facts.push(["Child index", String(job.childIndex)]);
   if (keepsResult) facts.push(["Result", "kept after the message ends"]);
   return facts;
 }

@@ -65,6 +65,9 @@ export interface JobDetails {
   readonly childrenUnchangedMs?: number;
   /** Set if the message holds a place in a parent. */
   readonly hasParent?: true;
+  /** The id of a child's parent and the child's index in it, if the child's key names them. */
+  readonly parentId?: string;
+  readonly childIndex?: number;
 }
 
 /** Tells a worker not to prefetch at all (`limited`), or to prefetch little (`prioritized`). */

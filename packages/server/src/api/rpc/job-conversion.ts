@@ -40,6 +40,8 @@ export function toJobDetails(job: JobDetails): MessageInitShape<typeof JobDetail
     childrenUnchangedMs:
       childrenUnchangedMs === undefined ? undefined : BigInt(Math.round(childrenUnchangedMs)),
     hasParent: job.hasParent === true,
+    parentId: job.parentId,
+    childIndex: job.childIndex,
   };
 }
 

@@ -33,6 +33,7 @@ import {
 import type { QueueCalls } from "../calls/queue-calls.ts";
 import type { QueueLocation } from "../calls/queue-directory.ts";
 import { withPending } from "../fan-in/child-counts.ts";
+import { parseChildKey } from "../fan-in/child-keys.ts";
 import type {
   Explanation,
   InspectApi,
@@ -344,11 +345,13 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
       publishId: publish && messageId(secret, asQueueId(publish.queue), sequence(publish.sequence)),
       isLost: read === undefined,
       lastFailure: view.failure === "" ? undefined : view.failure,
-      ...(view.job !== undefined && { job: this.#jobDetails(group, view.job) }),
+      ...(view.job !== undefined && {
+        job: this.#jobDetails(group, view.job, read?.deduplicationId),
+      }),
     };
   }
 
-  #jobDetails(group: GroupId, job: JobView): JobDetails {
+  #jobDetails(group: GroupId, job: JobView, key: string | undefined): JobDetails {
     const { priority, slot, expiresAt, attempts, progress, keepsResult } = job;
     const { children, childrenChangedAt: changedAt } = job;
     return {
@@ -363,6 +366,8 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
         childrenUnchangedMs: Math.max(0, (this.#clusterNow(group) ?? 0) - changedAt),
       }),
       ...(job.hasPlace === true && { hasParent: true }),
+      // Only a child that is itself a parent can have a key of its own choice.
+      ...(job.hasPlace === true && children === undefined && parseChildKey(key ?? "")),
     };
   }
 
