@@ -221,11 +221,12 @@ groups:
           description: "From 80 %, their sources refuse sends. Redrive or purge them, or let them expire with `kqueuey queue set QUEUE.dead --retention 14d`."
       - alert: KQueueyParentsStalled
         expr: sum by (job, cluster, namespace, service, queue) (max by (job, cluster, namespace, service, queue, partition) (kqueuey_queue_stalled_parents)) > 0
-        for: 5m
+        # A dead child raises KQueueyDeadLetters first, and its redrive also ends the parent's wait.
+        for: 1h
         labels: { severity: warning }
         annotations:
-          summary: "Queue {{ $labels.queue }} has {{ $value }} parents whose children have made no progress for a day."
-          description: "Find them with `kqueuey message peek {{ $labels.queue }} --state delayed`. Redrive their failed children, send the missing ones, or cancel the parents."
+          summary: "Queue {{ $labels.queue }} has {{ $value }} parents that wait only for failed children, or have made no progress for a day."
+          description: "Find them with `kqueuey message peek {{ $labels.queue }} --state delayed`. Redrive their dead children, repeat a fan-out that is less than 24 hours old, or release or cancel the parents."
       - alert: KQueueyMessagesInTransit
         expr: max by (job, cluster, namespace, service, queue) (kqueuey_queue_in_transit_oldest_seconds) > 60
         for: 1m

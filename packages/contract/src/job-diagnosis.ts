@@ -115,8 +115,8 @@ export function checkParents({ queue, stalledParents = 0 }: Evidence): Verdict {
   return {
     kind: "stalled_parents",
     cause: "a parent's children make no progress",
-    facts: `${subject} waited for a day without a change`,
-    next: `redrive the failed children, send the missing ones, or cancel the parent: kqueuey message peek ${queue} --state delayed`,
+    facts: `${subject} only failed children left, or no change for a day`,
+    next: `redrive dead children, repeat the fan-out within 24 hours, or release or cancel the parent: kqueuey message peek ${queue} --state delayed`,
   };
 }
 

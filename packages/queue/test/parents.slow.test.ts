@@ -150,6 +150,21 @@ describe("a waiting parent", () => {
     expect(stalled()).toBe(0);
   });
 
+  it("is stalled at once if it has a failed place and no pending one", () => {
+    const driver = new ParentDriver({});
+    const stalled = (): number => driver.machine.jobs.counts(QUEUE)?.stalledParents ?? 0;
+    driver.send({ children: 3 });
+    driver.report(PLACE.failed, [0, 1]);
+    expect(stalled()).toBe(0);
+    driver.report(PLACE.done, [2]);
+    expect(stalled()).toBe(1);
+    driver.reload();
+    driver.report(PLACE.done, [0]);
+    expect(stalled()).toBe(1);
+    driver.report(PLACE.done, [1]);
+    expect(stalled()).toBe(0);
+  });
+
   it.each(["release", "cancel", "purge", "delete"] as const)("frees its blocks at a %s", (op) => {
     const driver = new ParentDriver({});
     driver.send({ children: 3_000 });

@@ -77,9 +77,15 @@ const SITUATIONS: readonly (readonly [string, readonly Metrics[], readonly strin
     ["KQueueyDeadLetters", "KQueueyDeadLettersPileUp"],
   ],
   [
-    "a parent whose children make no progress",
-    [{ ...LEADER, 'kqueuey_queue_stalled_parents queue="q"': "1x30" }],
-    ["KQueueyParentsStalled"],
+    "a child that has just died",
+    [
+      {
+        ...LEADER,
+        'kqueuey_queue_stalled_parents queue="q"': "1x30",
+        'kqueuey_queue_dead_letters queue="children"': "1x30",
+      },
+    ],
+    ["KQueueyDeadLetters"],
   ],
   [
     "a message that is stuck in transit",
@@ -177,6 +183,13 @@ test.for(SITUATIONS)(
     await evaluate(tests, skip);
   },
 );
+
+test("a parent that stays stalled for an hour raises its alert", async ({ skip }) => {
+  const input = cluster("cluster", "a", [{ 'kqueuey_queue_stalled_parents queue="q"': "1x70" }]);
+  const firing = 'count(ALERTS{alertname="KQueueyParentsStalled",alertstate="firing"})';
+  const expected = { ...expectation(firing, ["{}"]), eval_time: "65m" };
+  await evaluate([{ input_series: input, promql_expr_test: [expected] }], skip);
+});
 
 const WORK_SERIES = {
   failed: "failures_total",

@@ -54,7 +54,7 @@ export interface JobCounts {
   readonly schedules: number;
   readonly slots: number;
   readonly results: number;
-  /** The waiting parents whose places have not changed for a day. Absent if there are none. */
+  /** The parents that wait only for failed children, or have not changed for a day. Absent if it is 0. */
   readonly stalledParents?: number | undefined;
 }
 /** The counts of a queue that uses no job feature. */

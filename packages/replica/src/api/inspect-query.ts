@@ -206,7 +206,7 @@ export interface QueueActivity {
   /** The estimated number of workers in the last 30 to 60 seconds. */
   readonly workers: number;
   readonly limit: ActiveLimit | undefined;
-  /** The waiting parents whose places have not changed for a day. Absent if there are none. */
+  /** The parents that wait only for failed children, or have not changed for a day. Absent if it is 0. */
   readonly stalledParents?: number;
 }
 

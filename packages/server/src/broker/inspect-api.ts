@@ -178,7 +178,7 @@ export interface QueueStats {
   readonly recentFailures?: number;
   readonly recentDeliveries?: number;
   readonly recentExpiries?: number;
-  /** The waiting parents whose counts have not changed for a day. Absent if there are none. */
+  /** The parents that wait only for failed children, or have not changed for a day. Absent if it is 0. */
   readonly stalledParents?: number;
   readonly receivesWaiting: number;
   /** The estimated number of workers in the last 30 to 60 seconds. */

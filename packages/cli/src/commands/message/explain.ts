@@ -61,9 +61,6 @@ function nextStep(queue: string, id: string, explanation: Explanation): string |
       return explanation.job === undefined
         ? `kqueuey dlq redrive ${queue}`
         : `kqueuey dlq redrive ${queue} ${id}`;
-    case "children":
-      // The parent does not record the queues of its children.
-      return explanation.children?.failed ? "kqueuey dlq list" : undefined;
     case "limited":
       return `kqueuey queue show ${queue}`;
     case "blocked":

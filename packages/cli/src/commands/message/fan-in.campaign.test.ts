@@ -93,10 +93,45 @@ test.each([
 test("doctor reports a parent once its counts have not changed for a day", async () => {
   const { run, cluster, spy } = await setUpParent();
   spy.stubStatus([{}]);
-  const finding = "q: a parent's children make no progress (1 parent has waited";
+  const finding = "q: a parent's children make no progress (1 parent has";
   await (await cluster()).advance("23h");
   expect((await run("doctor")).out).not.toContain(finding);
   await (await cluster()).advance("2h");
   expect((await run("doctor")).out).toContain(finding);
   expect((await run("queue", "show", "q")).out).toContain("make no progress");
+});
+
+test("a parent whose remaining child was cancelled is reported at once, with advice that applies", async () => {
+  const { run, cluster, spy, own, id } = await setUpParent();
+  spy.stubStatus([{}]);
+  for (const child of await own.queue("pages").receive({ maxMessages: 2 })) await child.ack();
+  const parent = { queue: "q", id, index: 1 };
+  const { messageId } = await own.queue("pages").send({ body: "second", parent });
+  await own.queue("pages").cancel(messageId);
+  await (await cluster()).until(
+    async () => (await own.queue("q").result(id)).children?.pending === 0,
+  );
+  const { out } = await run("message", "explain", "q", id);
+  expect(out).toMatch(/redrive those that are dead letters.*repeat the fan-out.*cancel the parent/);
+  expect(out).not.toContain("next:");
+  expect((await run("doctor")).out).toContain("q: a parent's children make no progress");
+});
+
+test("explain, show and dlq show name the parent and the index of a child", async () => {
+  const { run, own, id } = await setUpParent();
+  await run("queue", "set", "pages", "--attempts", "1");
+  const [, last] = await own.queue("pages").receive({ maxMessages: 2 });
+  await last?.release({ error: "unreadable" });
+  const rows = new RegExp(`parent +${id}\nchild index +2\n`);
+  for (const command of ["message explain", "message show", "dlq show"])
+    expect((await run(...command.split(" "), "pages", last?.id ?? "")).out).toMatch(rows);
+});
+
+test("a key that a child has chosen is not shown as its parent", async () => {
+  const { run, own, id } = await setUpParent();
+  const key = "0b5d50be-f5df-84f0-97aa-bb784e8820a1:7";
+  const inner = { body: "inner", key, children: 1, parent: { queue: "q", id, index: 1 } };
+  const { messageId } = await own.queue("pages").send(inner);
+  const { out } = await run("message", "explain", "pages", messageId);
+  expect(out).toMatch(/parent +this message is a child\n/);
 });

@@ -74,13 +74,14 @@ export function updateProgress(
   const parents = must(page.queue.jobs?.parents, "the waiting parents of a queue");
   const before = must(job.children, "the progress of a parent");
   core.touch(page);
-  page.setJob(position, { ...job, children: { ...progress, changedAt: core.now } });
+  const after = { ...progress, changedAt: core.now };
+  page.setJob(position, { ...job, children: after });
   if (!progress.isWaiting) {
     parents.remove(page.firstSequence + position, before);
     return;
   }
-  parents.index(before.changedAt, -1);
-  parents.index(core.now, 1);
+  parents.index(before, -1);
+  parents.index(after, 1);
 }
 
 /** Turns a waiting parent into an ordinary message that is due at `dueAt`. Its counts never change again. */

@@ -29,7 +29,7 @@ export function attachJob(core: Core, page: QueuePage, position: number, job: Jo
   if (job.expiresAt > 0) updateExpiryTimer(jobs, page);
   if (job.children?.isWaiting === true) {
     jobs.parents ??= new WaitingParents(core, queue.id);
-    jobs.parents.index(job.children.changedAt, 1);
+    jobs.parents.index(job.children, 1);
   }
   if (job.slot === "") return;
   supersedeSlotResult(jobs, job.slot);

@@ -20,9 +20,11 @@ import type { UnitDeps } from "../units/units.ts";
 /** The content byte of the checkpoint units that hold received blocks. See queue-jobs.ts for the other tables. */
 export const RECEIVED_BLOCKS_CONTENT = 15;
 
-/** A waiting parent is reported as stalled once its places have not changed for this long. */
+/** A parent with a pending place is reported as stalled once its places have not changed for this long. */
 const PARENT_STALLED_MS = 86_400_000;
 const MINUTE_MS = 60_000;
+/** The minute under which the index counts a parent without a pending place, so that it is stalled at once. */
+const LONG_AGO = Number.NEGATIVE_INFINITY;
 
 /** A block of a waiting parent. At least one bit is set, and no place has both of its bits set. */
 export class ReceivedBlock implements PlaceBlock, TableRecord<string> {
@@ -74,17 +76,17 @@ export class WaitingParents {
   }
 
   /** Removes the blocks and the index entry of a parent that no longer waits. */
-  remove(sequence: number, { total, changedAt }: ChildProgress): void {
-    this.index(changedAt, -1);
-    for (let number = 0; number * BLOCK_PLACES < total; number++) {
+  remove(sequence: number, progress: ChildProgress): void {
+    this.index(progress, -1);
+    for (let number = 0; number * BLOCK_PLACES < progress.total; number++) {
       const block = this.blocks.get(keyOf(sequence, number));
       if (block !== undefined) this.blocks.remove(block);
     }
   }
 
-  /** Adds a parent that last changed at the cluster time `changedAt` to the index, or removes it. */
-  index(changedAt: number, sign: 1 | -1): void {
-    const minute = Math.floor(changedAt / MINUTE_MS);
+  /** Adds a waiting parent to the index, or removes it. */
+  index({ total, done, failed, changedAt }: ChildProgress, sign: 1 | -1): void {
+    const minute = done + failed === total ? LONG_AGO : Math.floor(changedAt / MINUTE_MS);
     const count = (this.#byMinute.get(minute) ?? 0) + sign;
     if (count === 0) this.#byMinute.delete(minute);
     else this.#byMinute.set(minute, count);

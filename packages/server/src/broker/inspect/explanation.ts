@@ -70,6 +70,10 @@ type Diagnosis = Pick<Explanation, "reason" | "text"> & {
 const EXPIRED = "expired";
 
 const FAILED_INDEXES_SHOWN = 10;
+/** A parent does not record how its children failed, so the advice covers every case. */
+const FAILED_CHILDREN_ADVICE =
+  "redrive those that are dead letters, and repeat the fan-out within 24 hours of its start to resend cancelled or purged ones; " +
+  "otherwise cancel the parent, or reschedule it and accept incomplete work";
 
 const GONE = {
   expired: "gone: it expired at the end of its retention period, without being acknowledged",
@@ -209,10 +213,7 @@ function describeChildren(children: HotChildCounts, unchangedMs: number): string
   if (failed === 0) return text;
   const shown = failedIndexes.slice(0, FAILED_INDEXES_SHOWN);
   const more = failed > shown.length ? ` and ${formatCount(failed - shown.length)} more` : "";
-  const advice =
-    pending === 0
-      ? "; redrive the failed children, or reschedule it and accept incomplete work"
-      : "";
+  const advice = pending === 0 ? `; ${FAILED_CHILDREN_ADVICE}` : "";
   return `${text}; failed ${failed === 1 ? "index" : "indexes"} ${shown.join(", ")}${more}${advice}`;
 }
 

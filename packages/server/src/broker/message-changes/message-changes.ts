@@ -312,7 +312,7 @@ function outcomeOf({ queue, change }: ChangeCall, result: JobResult): ChangeOutc
   if (result === "slot-conflict") throw rejectionError(result, queue);
   if (result === "waits-for-children") {
     const text =
-      "the message is waiting for its children: redrive the failed ones, or reschedule it and accept incomplete work";
+      "the message is waiting for its children: to run it without them, reschedule it and accept incomplete work";
     throw errorWithReason("children-incomplete", text);
   }
   if (result !== "too-late") throw unexpectedResult(result);

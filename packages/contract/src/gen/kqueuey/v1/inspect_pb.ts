@@ -198,7 +198,7 @@ export type QueueStats = Message<"kqueuey.v1.QueueStats"> & {
   isAuditQueue: boolean;
 
   /**
-   * The waiting parents whose counts of children have not changed for a day.
+   * The parents that wait only for failed children, or have not changed for a day.
    */
   stalledParents: number;
 };
