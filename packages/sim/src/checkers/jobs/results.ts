@@ -1,14 +1,17 @@
 /**
  * Checks the lookups of results. A response must be a status that the message had during the call. While the cluster
- * is calm, a wait must end soon after its message does, and otherwise only when its time is up.
+ * is calm, a wait must end soon after its message does, and otherwise only when its time is up. The reply
+ * for an ended message also waits for the dead letters and follow-up messages that its queue has in transit (see
+ * "Ordering of calls" in docs/internals/groups/courier.md).
  */
 import { isSameStatus } from "../../auditor/jobs/job-rules.ts";
 import type { MessageId, MessageStatus } from "../../history/event.ts";
 import type { Call } from "../../history/history.ts";
-import type { CalmPeriods, Period } from "../calm-periods.ts";
+import type { Period } from "../calm-periods.ts";
 import { type Evidence, tooLate } from "../checker.ts";
 import {
   type JobCheck,
+  type JobFacts,
   type JobQueue,
   overlapMs,
   undisturbedAttempt,
@@ -17,6 +20,8 @@ import {
 
 /** Allows for the drift of clocks, and for a wait that counts from the leader's last reading of its clock. */
 const EARLY_MS_MAX = 20;
+/** A message in transit holds back replies for at most this long, because its lane then counts as stalled. */
+const TRANSIT_MS_MAX = 2_000;
 
 /** Compares each lookup with the statuses of its message in the model. */
 export const results: JobCheck = {
@@ -27,7 +32,7 @@ export const results: JobCheck = {
       const { operation } = call.invoked;
       if (operation.kind !== "result") continue;
       const holders = queues.filter(({ model }) => model.jobs.statuses.has(operation.messageId));
-      const found = holders.length > 0 ? checkLookup(call, holders, calm) : undefined;
+      const found = holders.length > 0 ? checkLookup(call, holders, { calm, queues }) : undefined;
       if (found === undefined) continue;
       yield {
         ...found,
@@ -40,7 +45,7 @@ export const results: JobCheck = {
 function checkLookup(
   call: Call,
   holders: readonly JobQueue[],
-  calm: CalmPeriods,
+  { calm, queues }: Pick<JobFacts, "calm" | "queues">,
 ): Evidence | undefined {
   const { invoked, completed } = call;
   const { operation } = invoked;
@@ -58,10 +63,35 @@ function checkLookup(
   const tookMs = completed.atMs - invoked.atMs;
   if (isPending(response) && tookMs < operation.waitMs - EARLY_MS_MAX)
     return { what: `gave up after ${tookMs} of ${operation.waitMs} ms` };
-  const ended = during.find((each) => !isPending(each) && overlapMs(each, attempt) >= WAKE_MS);
+  const transits = queues.filter(({ model }) => model.name === operation.queue).flatMap(transitsOf);
+  const ended = during.find(
+    (each) => !isPending(each) && idleMs(each, attempt, transits) >= WAKE_MS,
+  );
   return (
     ended && tooLate(`waited until ${completed.atMs}, but the message had ended at ${ended.fromMs}`)
   );
+}
+
+/** Returns the periods in which a partition's dead letters, retries and follow-up messages could hold back a reply. */
+function transitsOf({ records, log }: JobQueue): Period[] {
+  return records.flatMap(({ departures, leftAt }) => {
+    const last = departures.at(-1);
+    if (last === undefined || last.purpose === "move") return [];
+    const fromMs = log.timeOf(last.index);
+    return [{ fromMs, untilMs: Math.min(log.timeOf(leftAt), fromMs + TRANSIT_MS_MAX) }];
+  });
+}
+
+/** Returns for how long an attempt lasted after its message had ended, while nothing was in transit. */
+function idleMs(ended: Period, attempt: Period, transits: readonly Period[]): number {
+  const untilMs = Math.min(ended.untilMs, attempt.untilMs);
+  let atMs = Math.max(ended.fromMs, attempt.fromMs);
+  let idle = 0;
+  for (const transit of transits.toSorted((a, b) => a.fromMs - b.fromMs)) {
+    idle += Math.max(0, Math.min(transit.fromMs, untilMs) - atMs);
+    atMs = Math.max(atMs, transit.untilMs);
+  }
+  return idle + Math.max(0, untilMs - atMs);
 }
 
 /** Returns the statuses of a message in true time. The newest partition that knows the message decides each of them. */
