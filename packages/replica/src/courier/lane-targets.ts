@@ -45,7 +45,7 @@ export interface LaneTargetsDeps {
 
 const PENDING: LaneTarget = { kind: "pending" };
 const BLOCKED: LaneTarget = { kind: "blocked" };
-const MANAGED_LEVEL = firstLevelWith("keepsCopies");
+const ANY_SIZE_LEVEL = firstLevelWith("keepsCopies");
 
 /** A cache of the targets, which lasts until the replica of group 0 applies another entry. */
 export class LaneTargets {
@@ -79,7 +79,7 @@ export class LaneTargets {
    */
   acceptsAnySize(laneId: number): boolean {
     const metadata = this.#deps.metadata();
-    if (metadata === undefined || metadata.level < MANAGED_LEVEL) return false;
+    if (metadata === undefined || metadata.level < ANY_SIZE_LEVEL) return false;
     return metadata.subscriptions.lane(laneId)?.isDeadLetter === true;
   }
 
@@ -88,8 +88,7 @@ export class LaneTargets {
     if (lane === undefined)
       return { kind: "undeliverable", reason: "target-gone", deadLetters: false };
     const entry = metadata.findQueue(lane.queue);
-    const isUsable = !lane.isManaged || metadata.level >= MANAGED_LEVEL;
-    if (entry === undefined || entry.state === "deleting" || !isUsable)
+    if (entry === undefined || entry.state === "deleting")
       return this.#withoutQueue(metadata, lane, "target-gone");
     const { topic, queue, isTrusted, isDeadLetter } = lane;
     const { queueId, group } = entry;
@@ -120,13 +119,19 @@ export class LaneTargets {
     lane: SubscriptionLane,
     reason: Undeliverable["reason"],
   ): LaneTarget {
-    const { queue, deadLetterQueue, copyPolicy, isDraining } = lane.subscription;
+    const { queue, copyPolicy, isDraining } = lane.subscription;
     const kind = "undeliverable";
-    if (copyPolicy !== "keep")
-      return { kind, reason, deadLetters: !lane.isDeadLetter && deadLetterQueue !== "" };
+    if (copyPolicy !== "keep") return { kind, reason, deadLetters: this.#hasDeadLetterQueue(lane) };
     if (this.#canDivert(lane)) return { kind, reason, deadLetters: true };
     const isQueueGone = (metadata.findQueue(queue)?.state ?? "deleting") === "deleting";
     return isDraining && isQueueGone ? { kind, reason, deadLetters: false } : BLOCKED;
+  }
+
+  /** Whether the lane leads to the queue of a subscription that names a dead-letter queue or can use a managed one. */
+  #hasDeadLetterQueue({ subscription, isDeadLetter }: SubscriptionLane): boolean {
+    if (isDeadLetter) return false;
+    if (subscription.deadLetterQueue !== "") return true;
+    return this.of(subscription.id + 1).kind !== "undeliverable";
   }
 
   /** Whether the lane leads to the queue of a subscription that keeps its copies and has a dead-letter queue now. */

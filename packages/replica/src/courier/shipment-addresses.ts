@@ -19,6 +19,7 @@ interface ShipmentAddressesDeps {
 }
 
 const REASONS_LEVEL = firstLevelWith("explainsUndeliverableCopies");
+const SOURCES_LEVEL = firstLevelWith("keepsCopies");
 
 /** The addresses of the shipments of one period of leadership. */
 export class ShipmentAddresses {
@@ -101,7 +102,8 @@ export class ShipmentAddresses {
     // A repeated delivery may still be addressed to a dead-letter queue that the subscription no longer names.
     const current = lane.isManaged ? this.offerOf(group, message) : "omitted";
     const isManaged = typeof current !== "string" && queueOf(current) === offeredTo;
-    const source = isManaged ? metadata.findQueue(queue)?.queueId : undefined;
+    const hasSource = isManaged && metadata.level >= SOURCES_LEVEL;
+    const source = hasSource ? metadata.findQueue(queue)?.queueId : undefined;
     return { failure: undeliverableReason(copy.cause, queue), copy: { ...copy, source } };
   }
 

@@ -195,7 +195,7 @@ export const TOPIC_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: LANE_TARGETS,
-        find: '!lane.isDeadLetter && deadLetterQueue !== ""',
+        find: "this.#hasDeadLetterQueue(lane)",
         replace: "false",
       },
     ],

@@ -113,6 +113,22 @@ describe("an undeliverable copy", () => {
     ]);
   });
 
+  test.each([
+    [undefined, ["a"]],
+    ["drop", []],
+  ] as const)(
+    "that its queue forbids under the policy %s leaves %j in the managed queue",
+    (copyPolicy, expected) => {
+      const cluster = new TopicCluster();
+      cluster.acceptsCopies = ({ queue }) => queue !== "closed";
+      cluster.create("closed");
+      const managed = cluster.create("closed.dead");
+      cluster.subscribe("closed", { copyPolicy });
+      cluster.publish(["a"]);
+      expect(cluster.drain(managed)).toEqual(expected);
+    },
+  );
+
   test.each([LEVEL_MIN, LEVEL_MAX])(
     "gets no source if its subscription stops naming the dead-letter queue to which it is in transit (level %i)",
     (pinnedLevel) => {

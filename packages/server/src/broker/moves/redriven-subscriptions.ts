@@ -1,5 +1,5 @@
 /** Finds the queues to which a move task returns the copies that subscriptions could not deliver. */
-import { KQueueyError } from "@kqueuey/contract";
+import { KQueueyError, ownerOfManagedQueue } from "@kqueuey/contract";
 import { REDRIVEN_SUBSCRIPTIONS_MAX, type StartMoveCommand } from "@kqueuey/queue";
 import type { Broker, CallContext } from "../broker.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
@@ -23,8 +23,15 @@ export async function findSubscribedQueues(
       "Source queue must be configured as a Dead Letter Queue.",
     );
   if (ignoresSources) return undefined;
+  // A copy that has reached a managed queue below feature level 10 has no source, and records only its subscription.
+  const owner = ownerOfManagedQueue(queue);
+  const ofOwner = owner === undefined ? [] : machine.subscriptions.ofQueue(owner);
+  const candidates = [
+    ...subscriptions,
+    ...ofOwner.slice(0, REDRIVEN_SUBSCRIPTIONS_MAX - subscriptions.length),
+  ];
   const queues = new Map<number, number>();
-  for (const { id, queue: name } of subscriptions) {
+  for (const { id, queue: name } of candidates) {
     const entry = machine.findQueue(name);
     if (entry?.state !== "active" || (source ?? name) !== name) continue;
     if (destination !== undefined || (maySendTo?.(name) ?? true)) queues.set(id, entry.queueId);

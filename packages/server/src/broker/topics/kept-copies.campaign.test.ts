@@ -1,6 +1,6 @@
 /** Tests that native subscriptions drop no copy, and that those of SNS do. */
 import { must } from "@kqueuey/base";
-import { DELIVERY, encodePutSubscription, NO_REQUEST_ID } from "@kqueuey/queue";
+import { DELIVERY, encodePutSubscription, LEVEL_MIN, NO_REQUEST_ID } from "@kqueuey/queue";
 import { expect, test, vi } from "vitest";
 import { bodiesOf, context, FIFO, message, numbered } from "../../../test/partition-bench.ts";
 import { PublishBench } from "../../../test/publish-bench.ts";
@@ -192,3 +192,24 @@ test.each([
   await publish(numbered("m", 6));
   expect(await stats()).toMatchObject(counts);
 });
+
+test.each([{}, { source: "q" }])(
+  "a copy that reaches the managed queue at level 9 is listed under its queue, and redriven with %j",
+  async (options) => {
+    const bench = new PublishBench({ pinnedLevel: LEVEL_MIN });
+    await bench.create("q", SHORT_WITH_ATTEMPTS);
+    await bench.createTopic("t", LIMITS);
+    await bench.subscribe("t", "q");
+    for (const body of numbered("m", 5)) {
+      await bench.publishEach("t", [body]);
+      bench.cluster.advance(200);
+    }
+    const query = { state: "ready", after: 0, limit: 10, bodyBytes: 0 } as const;
+    const page = await bench.run((api) => api.peekMessages(context(), "q.dead", query));
+    expect(page.messages).toMatchObject([{ deadLetterSource: "q" }, { deadLetterSource: "q" }]);
+    const first = await drainWithoutLimit(bench);
+    await bench.run((api) => api.startMoveTask(context(), "q.dead", options));
+    bench.cluster.advance(2_000);
+    expect([...first, ...bodiesOf(await bench.drain("q"))].sort()).toEqual(numbered("m", 5));
+  },
+);

@@ -36,6 +36,8 @@ export class TopicRules {
   /** Every topic and partition that ever existed in this group, by id. */
   readonly all: Map<number, Topic> = new Map();
   readonly offers: Offer[] = [];
+  /** The index of the entry that raised the level to 10, from which a copy in a managed queue has a source. */
+  sourcesFrom: number = Number.POSITIVE_INFINITY;
   /** From feature level 10, a dead letter may exceed the size limit of its queue. */
   storesLargeDeadLetters = false;
   readonly #rules: Rules;

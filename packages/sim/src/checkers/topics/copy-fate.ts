@@ -61,13 +61,19 @@ function checkArrivals(facts: TopicFacts, copy: Copy): string | undefined {
   return `arrived in ${queue.name}, which its lane did not lead to, or which forbade it`;
 }
 
-/** A dead letter has the subscribed queue as its source in that queue's managed queue, and no source elsewhere. */
+/**
+ * A dead letter has the subscribed queue as its source in that queue's managed queue, and no source elsewhere. A copy
+ * that was published below feature level 10 may lack the source in either place.
+ */
 function checkSource(
   facts: TopicFacts,
   copy: Copy,
   { atMs, message }: Arrival,
 ): string | undefined {
   const { source, queue } = message;
+  const { auditor, log } = facts.metadata;
+  if (source === 0 && facts.timeOf(copy.publication) <= log.timeOf(auditor.topics.sourcesFrom))
+    return undefined;
   // The model adds a number to the name of a recreated queue.
   const isRight = /\.dead\b/.test(queue.name)
     ? facts.hadTarget({ copy, isDeadLetter: false }, [0, atMs], (own) => own.queue === source)
