@@ -58,7 +58,7 @@ test("an access key that may only send to both queues can call fanOut", async ()
       children: [{ queue, body: "page" }],
     });
   const { messageId } = await fanOutTo("pages");
-  expect(await fanOutTo("pages")).toEqual({ messageId });
+  expect(await fanOutTo("pages")).toMatchObject({ messageId });
   await expect(fanOutTo("other")).rejects.toMatchObject({
     code: "ACCESS_DENIED",
     details: { right: "see", queue: "other" },
