@@ -8,9 +8,9 @@ import { messageIdBytes, type ParentAddress } from "@kqueuey/queue";
 import type { CallContext } from "../call-context.ts";
 import { ignoreNotFound } from "../calls/engine-call.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
+import { withChildKey } from "../messages/child-keys.ts";
 import type { NewMessage } from "../new-message.ts";
 import { readResultView } from "../results/results.ts";
-import { withChildKey } from "./child-keys.ts";
 
 /** A parent that accepts children. */
 interface WaitingParent {

@@ -7,9 +7,9 @@ import type { StoredMessage } from "@kqueuey/queue";
 import type { CallContext } from "../broker.ts";
 import { CallAborter } from "../call-signal.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
-import { withChildKey } from "../fan-in/child-keys.ts";
 import type { FollowUpMessage } from "../job-api.ts";
 import { findRemembered } from "../message-changes/key-lookup.ts";
+import { withChildKey } from "../messages/child-keys.ts";
 
 /** An acknowledgement must not depend on the availability of its targets. */
 const LOOKUP_MS_MAX = 2_000;

@@ -32,8 +32,6 @@ import {
 } from "../calls/message-finder.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
 import type { QueueLocation } from "../calls/queue-directory.ts";
-import { withPending } from "../fan-in/child-counts.ts";
-import { parseChildKey } from "../fan-in/child-keys.ts";
 import type {
   Explanation,
   InspectApi,
@@ -46,6 +44,8 @@ import type {
   QueueStatsQuery,
 } from "../inspect-api.ts";
 import type { JobDetails } from "../job-types.ts";
+import { withPending } from "../messages/child-counts.ts";
+import { parseChildKey } from "../messages/child-keys.ts";
 import { keyOf } from "../messages/fifo-messages.ts";
 import type { QueuePauses } from "../queues/queue-pauses.ts";
 import { buildExplanation, type ExplanationFacts, withHistory } from "./explanation.ts";

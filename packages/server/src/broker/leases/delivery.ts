@@ -25,7 +25,7 @@ import {
 import { type Granted, isFreshGrant, responseBytesOf } from "@kqueuey/replica";
 import type { Delivery, PackedMessages, ReceivedMessage } from "../broker.ts";
 import type { Receipts } from "../calls/receipts.ts";
-import { withPending } from "../fan-in/child-counts.ts";
+import { withPending } from "../messages/child-counts.ts";
 import { RecordColumns } from "./record-columns.ts";
 
 /** A worker takes a shorter lease for an unusable visibility timeout, and requests short leases from then on. */

@@ -18,7 +18,7 @@ import {
 } from "../calls/message-finder.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
 import { deduplicationRequestId } from "../calls/request-ids.ts";
-import { childKeyShownAs } from "../fan-in/child-keys.ts";
+import { childKeyShownAs } from "../messages/child-keys.ts";
 
 /** The number of messages after which a search gives up. */
 const SEARCHED_MAX = 10_000;

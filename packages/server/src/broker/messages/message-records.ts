@@ -3,7 +3,7 @@ import { ByteWriter, type Crc32, must, type WallTimeMs } from "@kqueuey/base";
 import type { QueueId, RequestId, SendMessage } from "@kqueuey/queue";
 import { encodeSend, encodeSendFifo, encodeSendGrouped, encodeSendJobs } from "@kqueuey/queue";
 import type { NewMessage } from "../broker.ts";
-import { visibleKey } from "../fan-in/child-keys.ts";
+import { visibleKey } from "./child-keys.ts";
 import { fifoMessage, groupedMessage } from "./fifo-messages.ts";
 import { hasJobOptions, withJobOptions } from "./job-options.ts";
 

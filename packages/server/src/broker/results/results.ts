@@ -14,8 +14,8 @@ import { withChildSignal } from "../call-signal.ts";
 import { callEngine, queueNotFound, unexpectedReply } from "../calls/engine-call.ts";
 import { findMessage, parseMessageId, type QueueCall } from "../calls/message-finder.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
-import { withPending } from "../fan-in/child-counts.ts";
 import type { JobResult, ResultQuery } from "../job-api.ts";
+import { withPending } from "../messages/child-counts.ts";
 import { senderOf } from "../messages/ownership.ts";
 import { findIdOfSlot } from "./slot-lookup.ts";
 
