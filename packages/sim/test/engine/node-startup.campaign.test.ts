@@ -272,7 +272,7 @@ describe("running nodes", () => {
     expect(replies).toMatchObject([{ kind: "granted", grant: { count: 1 } }]);
   });
 
-  test("a node reports a peer's conditions only while the main connection is up", () => {
+  test("a node reports a peer as unready, in place of its conditions, while the main connection is down", () => {
     const { cluster, leader, followers } = runningCluster({ conditions: () => ["disk.full"] });
     cluster.pass(600);
     const { engine } = leader;
@@ -282,10 +282,10 @@ describe("running nodes", () => {
     expect(conditions()).toEqual(["disk.full"]);
     engine.onPeerDown(id, "main");
     cluster.pass(10);
-    expect(conditions()).toBeUndefined();
+    expect(conditions()).toEqual(["node.unready"]);
     other.onPeerUp(leader.id, "bulk");
     cluster.pass(10);
-    expect(conditions()).toBeUndefined();
+    expect(conditions()).toEqual(["node.unready"]);
     other.onPeerUp(leader.id, "main");
     cluster.pass(10);
     expect(conditions()).toEqual(["disk.full"]);

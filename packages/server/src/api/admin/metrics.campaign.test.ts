@@ -16,6 +16,7 @@ import { CallAborter } from "../../broker/call-signal.ts";
 import { ReplicatedSettings } from "../../broker/queues/replicated-settings.ts";
 import { recordBackup } from "../../broker/settings/last-backup.ts";
 import { nodeClock } from "../../host/clock.ts";
+import { raiseLevel } from "../../members/feature-level.ts";
 import { CallMetrics } from "../../observe/metrics/call-metrics.ts";
 import { METRICS } from "../../observe/metrics/catalogue.ts";
 import { Histogram } from "../../observe/metrics/histogram.ts";
@@ -66,12 +67,18 @@ async function useJobControl(bench: PartitionBench): Promise<void> {
   for (const body of ["old", "new"]) await bench.send("jobs", [message(body, { job })]);
   await bench.send("jobs.fifo", [message("a", { groupId: "g" })]);
   await bench.receive("jobs.fifo");
+  // A parent is stalled once its only child has expired.
+  const [sent] = await bench.send("jobs", [message("parent", { job: { children: 1 } })]);
+  const parent = { queue: "jobs", id: sent?.messageId ?? "", index: 0 };
+  await bench.send("jobs", [message("child", { job: { parent, ttlMs: 1 } })]);
+  bench.cluster.advance(2_000);
 }
 
 /** Leaves a dropped copy and, while deliveries are held, a waiting one. */
 async function useTopics(bench: TopicBench): Promise<void> {
   await bench.createTopic("events");
-  for (const queue of ["missing", "jobs"]) await bench.subscribe("events", queue);
+  for (const queue of ["missing", "jobs"])
+    await bench.subscribe("events", queue, { dropsCopies: true });
   await bench.publishEach("events", ["a"]);
 }
 
@@ -141,6 +148,8 @@ test("the exported metrics are exactly those in the metric catalogue", async () 
   );
   await broker.describeQueue(call, "none").catch(() => undefined);
   await broker.pauseQueue(call, "q", true);
+  await bench.finish(raiseLevel(leader.engine));
+  bench.cluster.advance(2_000);
   await useJobControl(bench);
   intercept(leader, (_, request) =>
     request.kind === "command" && request.command[0] === COMMAND.deliver ? "held" : undefined,
