@@ -71,6 +71,14 @@ export function needsFanIn({ job }: { readonly job?: HotJobOptions | undefined }
   return usesFanIn(job);
 }
 
+/** Whether any message of a batch has such an option. It costs no call for a message without job options. */
+export function batchNeedsFanIn(
+  messages: readonly { readonly job?: HotJobOptions | undefined }[],
+): boolean {
+  for (const { job } of messages) if (job !== undefined && usesFanIn(job)) return true;
+  return false;
+}
+
 /** Adds the fan-in options of a message to its job options. Throws INVALID_ARGUMENT. */
 export function withFanInOptions(
   job: HotJobOptions | undefined,
@@ -78,7 +86,6 @@ export function withFanInOptions(
   delayMs: number | undefined,
   destination: Destination,
 ): HotJobOptions | undefined {
-  if (!hasFanInOptions(options)) return job;
   const { children, allowFailures, parent, inheritsParent, key } = options;
   checkValues({ children, allowFailures, parent, inheritsParent }, FAN_IN_OPTIONS);
   const all = {

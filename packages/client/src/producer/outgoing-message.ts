@@ -123,7 +123,8 @@ export function toOutgoingMessage(
   const bodyBytes = sizeOfBody(body);
   const bytes = checkSize(attributes?.reduce(addAttributeSize, bodyBytes) ?? bodyBytes);
   const message = { body, delayMs, attributes, traceHeader, bodyBytes, bytes };
-  const job = withFanInOptions(jobOptionsOf(options, queue.isFifo), options, delayMs, queue);
+  let job = jobOptionsOf(options, queue.isFifo);
+  if (hasFanInOptions(options)) job = withFanInOptions(job, options, delayMs, queue);
   if (groupId === undefined && deduplicationId === undefined && job === undefined) return message;
   return { groupId, deduplicationId, job, ...message };
 }

@@ -32,7 +32,7 @@ import { timeLeft, timeoutError, withDeadline } from "../rpc/with-deadline.ts";
 import { checkedLater, checkOptions, checkRange, type RulesOf } from "../validation/arguments.ts";
 import type { InvalidMessage } from "../validation/data-schema.ts";
 import { ChunkedSender, type ChunkedSenderDeps } from "./chunked-sender.ts";
-import { FAN_IN_FEATURE, needsFanIn } from "./fan-in-options.ts";
+import { batchNeedsFanIn, FAN_IN_FEATURE } from "./fan-in-options.ts";
 import { readKeyedBatch } from "./keyed-batch.ts";
 import { type OutgoingMessage, type QueueTraits, toOutgoingMessage } from "./outgoing-message.ts";
 import { divideRejected } from "./rejected-batches.ts";
@@ -387,7 +387,7 @@ export class Sender {
         partitionKey: requestId,
         mutates: true,
         isLongPoll: false,
-        newFeature: messages.some(needsFanIn) ? FAN_IN_FEATURE : undefined,
+        newFeature: batchNeedsFanIn(messages) ? FAN_IN_FEATURE : undefined,
         write: (writer) => writeSendRequest(writer, head, messages),
         attemptFailed: this.#attemptFailed,
         read: (bytes, start) => {

@@ -64,7 +64,7 @@ export class UnreportedBlocks {
   }
 
   get isEmpty(): boolean {
-    return this.#table.size === 0;
+    return this.#byGroup.size === 0;
   }
 
   /** The estimated memory of the blocks. */
