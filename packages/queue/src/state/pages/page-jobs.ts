@@ -21,7 +21,7 @@ const BYTES = {
   sent: 60,
   attempt: 110,
   followUp: 600,
-  place: 100,
+  place: 150,
   children: 130,
   failedIndex: 8,
 } as const;
