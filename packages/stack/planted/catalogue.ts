@@ -390,10 +390,10 @@ export const STACK_BUGS: readonly StackBug[] = [
     tuning: fanIn("sqs"),
   }),
   bug("every-parent-allows-failures", "complete-parents", {
-    file: "server/src/broker/messages/job-options.ts",
-    find: "children: job.children, allowFailures,",
+    file: "client/src/producer/fan-in-options.ts",
+    find: "if (!usesFanIn(all)) return job;",
     replace:
-      "children: job.children, allowFailures: job.children === undefined ? undefined : true,",
+      "if (!usesFanIn(all)) return job; if (children !== undefined) all.allowFailures = true;",
     tuning: fanIn("batchReturn"),
   }),
   bug("children-have-no-keys", "repeated-fan-outs", {

@@ -123,7 +123,7 @@ export const PLANTED_BUGS: readonly EquivalenceBug[] = [
       },
     ],
     focus: "send",
-    seed: 283,
+    seed: 291,
     needsFailure: true,
   },
 ];
