@@ -52,6 +52,11 @@ export function drawFanIn(seed: number): FanInPlan {
   };
 }
 
+/** Returns an upper bound for the log entry that stores the largest batch of children. */
+export function batchBytesOf({ firstChildren }: FanInPlan): number {
+  return (firstChildren === MANY_CHILDREN ? 256 : 16) * 1_024;
+}
+
 /** Returns the plans that each lack one of this plan's complications. */
 export function simplerFanIns(plan: FanInPlan): FanInPlan[] {
   const { workers, partitions, isFifo, firstChildren, killsWorkers } = plan;

@@ -10,7 +10,7 @@ import type {
   LostResponse,
   Unreachable,
 } from "../cluster/stack-fault.ts";
-import { drawFanIn, type FanInPlan } from "../fan-in/fan-in-plan.ts";
+import { batchBytesOf, drawFanIn, type FanInPlan } from "../fan-in/fan-in-plan.ts";
 import { drawIncident, type IncidentPlan } from "../incidents/incident-plan.ts";
 import type { KeyChange } from "../workload/access-keys.ts";
 import type { WorkerAction } from "../workload/job-workload.ts";
@@ -158,7 +158,11 @@ export function withUniqueJobs(plan: StackPlan): StackPlan {
 
 /** Adds the application with parents to half of the seeds, whose nodes have enough memory to keep every key. */
 export function withFanIn(plan: StackPlan): StackPlan {
-  return FAN_IN_DIGITS.includes(plan.seed % 10) ? { ...plan, fanIn: drawFanIn(plan.seed) } : plan;
+  if (!FAN_IN_DIGITS.includes(plan.seed % 10)) return plan;
+  const fanIn = drawFanIn(plan.seed);
+  // A real node refuses to start unless a segment holds two of its largest requests.
+  const walSegmentBytes = Math.max(plan.sizes.walSegmentBytes, 2 * batchBytesOf(fanIn));
+  return { ...plan, fanIn, sizes: { ...plan.sizes, walSegmentBytes } };
 }
 
 /** Adds the corrected imports to some even seeds, whose nodes have enough memory to keep every key. */
