@@ -27,6 +27,7 @@ const BLOCK_BYTES = 256;
 /** The 32-bit fields of a block's header. Only `NEXT` is used in the later blocks of a chain. */
 const [STATE, METHOD, LENGTH, NEXT, FIELDS] = [0, 1, 2, 3, 4];
 const HEADERS_BYTES = BLOCKS * FIELDS * 4;
+const TABLE_BYTES = HEADERS_BYTES + BLOCKS * BLOCK_BYTES;
 const SERIAL_MAX = 2 ** 31 - 1;
 
 /** Either thread's view of the table. */
@@ -39,12 +40,16 @@ export class SharedCalls {
   #touched = 0;
   #serial = 0;
 
+  /**
+   * The buffer never grows. It is declared growable because V8 then maps fresh pages, which become resident only when
+   * they are used. Any other buffer comes from `calloc`, which touches reused memory to fill it with zeros.
+   */
   constructor(
-    memory: SharedArrayBuffer = new SharedArrayBuffer(HEADERS_BYTES + BLOCKS * BLOCK_BYTES),
+    memory: SharedArrayBuffer = new SharedArrayBuffer(TABLE_BYTES, { maxByteLength: TABLE_BYTES }),
   ) {
     this.memory = memory;
     this.#headers = new Int32Array(memory, 0, BLOCKS * FIELDS);
-    this.#bytes = new Uint8Array(memory, HEADERS_BYTES);
+    this.#bytes = new Uint8Array(memory, HEADERS_BYTES, BLOCKS * BLOCK_BYTES);
   }
 
   /** Copies a request into the table. Returns undefined if it does not fit. */
