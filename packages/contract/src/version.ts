@@ -147,13 +147,14 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 24,
-    schemas: "5960064e39d55217",
+    schemas: "d527714da04ece40",
     summary:
       "A retention that is off, lists of queues by retention, interruptions, " +
       "whether a subscription keeps its copies, the source in lists and cancellations of move tasks, " +
       "the maximum length, the time since an expiry and the audit queue in queue statistics, " +
       "the runs and omitted attributes of finished messages, cancelled holders, attempts before a redrive, " +
       "drained nodes and the scope of the access key in the status, " +
-      "the removal of LookService, parents and children.",
+      "the removal of LookService, parents and children, " +
+      "whether other messages wait for the end of received ones.",
   },
 ];

@@ -212,6 +212,7 @@ export function encodePacing(
   if (suspects !== undefined) writer.uint32sField(7, suspects);
   if (crashedTwice !== undefined) writer.uint32sField(8, crashedTwice);
   writer.boolFieldUnlessFalse(9, fields.hasShortLeases === true);
+  writer.boolFieldUnlessFalse(10, fields.isEndAwaited === true);
 }
 
 /** A decoded ReceiveResponse, which has either individual or packed messages. */
@@ -232,6 +233,8 @@ export interface HotReceiveResponse {
   readonly crashedTwice?: Uint32Array | undefined;
   /** True if the queue's visibility timeout is below `SPREAD_LEASE_MS_MIN`. */
   readonly hasShortLeases?: boolean | undefined;
+  /** True if a message has a slot, or the queue has a limit or a maximum length. */
+  readonly isEndAwaited?: boolean | undefined;
 }
 
 /** Reads a ReceiveResponse from `start` on. Throws MALFORMED_REQUEST. */
@@ -246,6 +249,7 @@ export function decodeReceiveResponse(bytes: Uint8Array, start = 0): HotReceiveR
   let suspects: Uint32Array | undefined;
   let crashedTwice: Uint32Array | undefined;
   let hasShortLeases: boolean | undefined;
+  let isEndAwaited: boolean | undefined;
   while (reader.next()) {
     if (reader.field === 1) messages.push(decodeReceivedMessage(reader));
     else if (reader.field === 2) packed = decodePackedMessages(reader);
@@ -256,6 +260,7 @@ export function decodeReceiveResponse(bytes: Uint8Array, start = 0): HotReceiveR
     else if (reader.field === 7) suspects = reader.uint32s(suspects ?? new Uint32Array(0));
     else if (reader.field === 8) crashedTwice = reader.uint32s(crashedTwice ?? new Uint32Array(0));
     else if (reader.field === 9) hasShortLeases = reader.bool();
+    else if (reader.field === 10) isEndAwaited = reader.bool();
     else reader.skip();
   }
   return {
@@ -268,6 +273,7 @@ export function decodeReceiveResponse(bytes: Uint8Array, start = 0): HotReceiveR
     suspects,
     crashedTwice,
     hasShortLeases,
+    isEndAwaited,
   };
 }
 

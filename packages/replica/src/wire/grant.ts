@@ -4,7 +4,8 @@
  *     u48 queue · u8 flags (1 replayed, 2 origins, 4 failures, 8 limited, 16 prioritized, 32 results, 64 last attempts,
  *                 128 envelopes)
  *     u48 first token · u16 messages of the whole grant
- *     u16 count (+ 32,768 batch caps, + 16,384 requires claims, + 8,192 crashes, + 4,096 parents, + 2,048 places)
+ *     u16 count (+ 32,768 batch caps, + 16,384 requires claims, + 8,192 crashes, + 4,096 parents, + 2,048 places,
+ *                + 1,024 end awaited)
  *     u32 lease ms · u48 now
  *     per message: u48 sequence · u48 token · u48 deadline · u32 receive count · u48 first received
  *                  [u48 origin queue · u48 origin sequence · u48 source queue] · [text: last error]
@@ -34,10 +35,11 @@ const BATCH_CAPS = 0x8000;
 const REQUIRES_CLAIMS = 0x4000;
 /** This flag is also part of the count. Only a peer with the feature `crashed-twice` reads it. */
 const CRASHED_TWICE = 0x2000;
-/** These two flags are also part of the count, from feature level 10. */
+/** These three flags are also part of the count, from feature level 10. */
 const PARENTS = 0x1000;
 const PLACES = 0x0800;
-const COUNT_FLAGS = BATCH_CAPS | REQUIRES_CLAIMS | CRASHED_TWICE | PARENTS | PLACES;
+const END_AWAITED = 0x0400;
+const COUNT_FLAGS = BATCH_CAPS | REQUIRES_CLAIMS | CRASHED_TWICE | PARENTS | PLACES | END_AWAITED;
 const MESSAGES_MAX = 1_000;
 const OPTIONAL_COUNTS = optional(CHILD_COUNTS);
 
@@ -56,6 +58,7 @@ export function encodeGranted(writer: ByteWriter, { grant, records }: Granted): 
       (crashedTwice === undefined ? 0 : CRASHED_TWICE) |
       (children === undefined ? 0 : PARENTS) |
       (hasPlace === undefined ? 0 : PLACES) |
+      (grant.isEndAwaited ? END_AWAITED : 0) |
       (grant.requiresClaims ? REQUIRES_CLAIMS : 0),
   );
   writer.u32(grant.leaseMs);
@@ -150,6 +153,7 @@ export function decodeGranted(reader: ByteReader): Granted | undefined {
     ...((countAndFlag & BATCH_CAPS) !== 0 && { batchCaps: new Uint16Array(count) }),
     ...((countAndFlag & CRASHED_TWICE) !== 0 && { crashedTwice: new Uint8Array(count) }),
     ...((countAndFlag & PLACES) !== 0 && { hasPlace: new Uint8Array(count) }),
+    ...((countAndFlag & END_AWAITED) !== 0 && { isEndAwaited: true }),
     ...(children !== undefined && { children }),
   };
   const failures: string[] | undefined = (flags & FAILURES) === 0 ? undefined : [];

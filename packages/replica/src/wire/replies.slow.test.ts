@@ -467,6 +467,7 @@ const WAITING_AT = { group: groupId(0), queueId: queueId(8), sequence: sequence(
 
 pin("a reply of feature level 10", REPLY, [
   ["02010000000000000a000000000003000208", grantOf(2, { hasPlace: Uint8Array.of(0, 1) })],
+  ["02010000000000000a000000000003000204", grantOf(2, { isEndAwaited: true })],
   ["02010000000000000a000000000003000210", grantOf(2, { children: [undefined, CHILDREN] })],
   [
     "02010000000000040a000000000003000238",

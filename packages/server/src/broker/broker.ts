@@ -324,6 +324,8 @@ export interface Delivery {
   readonly discardsStacks?: boolean;
   /** True if the queue's leases are known to be too short for a delayed reconnection. */
   readonly hasShortLeases?: boolean;
+  /** True if other messages may be waiting for these to end, because of a slot, a limit or a maximum length. */
+  readonly isEndAwaited?: boolean;
   /** Built on first access. */
   readonly messages: readonly ReceivedMessage[];
   /**

@@ -224,7 +224,13 @@ export function grantedOutcome(
     queue,
   );
   const whole = withCrashes(marked, call);
-  return queue.jobs === undefined ? whole : withJobFields(core, whole, call, queue);
+  const hasJobFields = queue.jobs !== undefined || isBounded(queue);
+  return hasJobFields ? withJobFields(core, whole, call, queue) : whole;
+}
+
+/** Whether the queue has a limit or a maximum length, so that the end of a job can make room for another. */
+function isBounded({ attributes: { jobs } }: QueueState): boolean {
+  return (jobs?.limit ?? jobs?.maxMessages) !== undefined;
 }
 
 /** Adds the origins from which the node or edge that responds renders envelopes. */
@@ -266,7 +272,9 @@ function withJobFields(
 ): GrantedOutcome {
   const jobs = call.leased.map((page, position) => page.jobs?.options(position));
   const keeps = jobs.map(resultDemandOf);
+  const isEndAwaited = isBounded(queue) || jobs.some((job) => Boolean(job?.slot));
   return {
+    ...(isEndAwaited && core.rules.reportsAwaitedEnds && { isEndAwaited }),
     ...(jobs.some((job) => job?.batchCap !== undefined) && {
       batchCaps: Uint16Array.from(jobs, (job) => job?.batchCap ?? 0),
     }),

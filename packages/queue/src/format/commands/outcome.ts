@@ -159,6 +159,8 @@ export interface GrantedOutcome {
   readonly isInterrupted?: boolean;
   /** Set if workers should prefetch nothing ("limited") or little ("prioritized") from this queue. */
   readonly pacing?: "limited" | "prioritized" | undefined;
+  /** Set if a message has a slot, or the queue has a limit or a maximum length. Absent below feature level 10. */
+  readonly isEndAwaited?: true | undefined;
   /** The `RESULT_DEMAND` of each message. Absent if it is `none` for all. */
   readonly keepsResult?: Uint8Array | undefined;
   /** Set if the leases are a worker's, so that a last attempt counts only once it is claimed. */

@@ -109,6 +109,10 @@ class GrantDelivery implements Delivery {
     return this.#context.hasShortLeases === true;
   }
 
+  get isEndAwaited(): boolean {
+    return this.#granted.grant.isEndAwaited === true;
+  }
+
   get messages(): readonly ReceivedMessage[] {
     this.#messages ??= this.#read(readMessages);
     return this.#messages;
