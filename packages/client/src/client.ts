@@ -69,7 +69,7 @@ import { checkEndpoints, streamUrls } from "./connections/endpoint.ts";
 import { Pool } from "./connections/pool.ts";
 import { processIdentityOf } from "./connections/process-identity.ts";
 import { simulatedProcessOf } from "./connections/simulated-process.ts";
-import { countsInterruptions } from "./connections/supported-nodes.ts";
+import { countsInterruptions, reportsAwaitedEnds } from "./connections/supported-nodes.ts";
 import { transportTrusting, webSocketTransport } from "./connections/websocket-transport.ts";
 import { FanOuts } from "./handles/fan-outs.ts";
 import { HandleCache } from "./handles/handle-cache.ts";
@@ -257,6 +257,7 @@ class PooledClient implements ClusterClient {
       workers: new Set(),
       cluster: this.#pool,
       countsInterruptions: () => countsInterruptions(this.#pool.featureLevel),
+      reportsAwaitedEnds: () => reportsAwaitedEnds(this.#pool.featureLevel),
       // A worker reads the attributes before it dead-letters a job, which must not wait behind sends.
       describe: (queue) => this.#admin.describeAttributes(queue, {}, { hasPermit: true }),
     };

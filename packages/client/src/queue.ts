@@ -70,7 +70,7 @@ import { QueueWorker, type WorkerDeps } from "./worker/worker.ts";
 /** How long closing the client waits for a node to confirm the cancellation of a poll. */
 const LAST_POLL_MS = 1_000;
 
-/** How long a worker's acknowledgements (tombstones) may be deferred so that they can share a batch. */
+/** How long a worker's acknowledgements (tombstones) may be deferred to share a batch, if responses are fast. */
 const TOMBSTONE_DEFER_MS = 10;
 const { receiveMessages, receiveBytes } = RELAXED_LIMITS;
 const RECEIVE: RulesOf<ReceiveOptions> = {
@@ -121,6 +121,8 @@ export interface QueueDeps {
   readonly workers: Set<QueueWorker>;
   /** Whether the cluster counts the interruptions of a job. */
   countsInterruptions(): boolean;
+  /** Whether the cluster reports that other messages may be waiting for received ones to end. */
+  reportsAwaitedEnds(): boolean;
   describe(queue: string): Promise<Pick<QueueDescription, "attributes">>;
 }
 
@@ -179,6 +181,7 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
       receipts: this.#receipts,
       timers,
       sharedCalls: () => renewalThread?.calls,
+      reportsAwaitedEnds: others.reportsAwaitedEnds,
     };
     this.#receiver = new Receiver(context, rpc, ids, reporter);
     this.#deps = {

@@ -217,9 +217,9 @@ export interface WorkOptions {
   readonly concurrency?: number;
   /**
    * The most messages that the worker fetches before a handler is free for them, from 0 to 10,000. By default it is
-   * tuned to the speed of the handlers, up to 1,000. A message that has not started within a second returns to the
-   * queue. The worker prefetches nothing for slow handlers, from a queue with group limits, or from a queue whose own
-   * limit is within reach.
+   * tuned to the speed of the handlers and the round-trip time, up to 1,000. A message that has not started within a
+   * second returns to the queue. The worker prefetches nothing for slow handlers, from a queue with group limits, or
+   * from a queue whose own limit is within reach.
    */
   readonly prefetch?: number;
   /**

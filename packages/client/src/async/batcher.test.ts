@@ -2,7 +2,7 @@
 import { setImmediate as turn } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { ManualTime } from "../testing/manual-time.ts";
-import { Batcher, type BatcherConfig } from "./batcher.ts";
+import { Batcher, type BatcherConfig, type Deferral } from "./batcher.ts";
 
 const CONFIG: BatcherConfig = {
   maxEntries: 100,
@@ -68,8 +68,8 @@ test("sparse entries are sent immediately, and entries that arrive together shar
 
 test("deferrable entries wait for others, unless an urgent entry arrives or the batcher is flushed", async () => {
   const { batches, time, subject, sent } = batcher({ deferMs: 10 });
-  const add = (entry: string, isDeferrable = true): void =>
-    void subject.add(entry, 1, isDeferrable);
+  const add = (entry: string, deferral: Deferral = "brief"): void =>
+    void subject.add(entry, 1, deferral);
   add("a");
   await turn();
   batches[0]?.done();
@@ -83,7 +83,7 @@ test("deferrable entries wait for others, unless an urgent entry arrives or the 
   add("d");
   await turn();
   expect(sent()).toEqual(["a", "bc"]);
-  add("e", false);
+  add("e", "none");
   await turn();
   expect(sent()).toEqual(["a", "bc", "de"]);
   add("f");
@@ -95,3 +95,25 @@ test("deferrable entries wait for others, unless an urgent entry arrives or the 
   await turn();
   expect(sent().at(-1)).toBe("0123456789");
 });
+
+test.each<{ deferrals: Deferral[]; responseMs: number; waitsMs: number }>([
+  { deferrals: ["adaptive"], responseMs: 1, waitsMs: 10 },
+  { deferrals: ["adaptive"], responseMs: 8, waitsMs: 40 },
+  { deferrals: ["adaptive"], responseMs: 60, waitsMs: 100 },
+  { deferrals: ["brief"], responseMs: 8, waitsMs: 10 },
+  { deferrals: ["adaptive", "brief", "adaptive"], responseMs: 8, waitsMs: 10 },
+  { deferrals: new Array<Deferral>(10).fill("adaptive"), responseMs: 8, waitsMs: 8 },
+])(
+  "after a response in $responseMs ms, the entries $deferrals start $waitsMs ms after the previous batch",
+  async ({ deferrals, responseMs, waitsMs }) => {
+    const { batches, time, subject, add } = batcher({ deferMs: 10 });
+    const startedMs = time.nowMs();
+    add("a");
+    await time.advance(responseMs);
+    batches[0]?.done();
+    for (const deferral of deferrals) subject.add("b", 1, deferral);
+    await turn();
+    while (batches.length === 1) await time.advance(1);
+    expect(time.nowMs() - startedMs).toBe(waitsMs);
+  },
+);

@@ -6,8 +6,8 @@
  * been in flight for `lingerMs`. Concurrent callers therefore share requests. Entries that arrive one at a time, far
  * apart, do not linger, because other entries are unlikely to join them.
  *
- * An entry that no caller awaits may be marked as deferrable. It then waits up to `deferMs`, so that many such entries
- * cost the cluster a few WAL writes instead of one each. That keeps the disks free for calls that are awaited.
+ * An entry that no caller awaits may be marked as deferrable. It then waits for others, so that many such entries cost
+ * the cluster a few WAL writes instead of one each. That keeps the disks free for calls that are awaited.
  */
 
 import type { Timers } from "../api/transport.ts";
@@ -23,7 +23,7 @@ export interface BatcherConfig {
   readonly maxInFlight: number;
   /** The maximum number of bytes that may wait to be sent. */
   readonly maxPendingBytes: number;
-  /** A batch that has only deferrable entries waits until this long after the previous batch started. Default: 0. */
+  /** The length of a brief deferral, from the start of the previous batch. With the default, 0, nothing is deferred. */
   readonly deferMs?: number;
 }
 
@@ -32,6 +32,15 @@ export interface BatcherConfig {
  * the messages that are processed again.
  */
 const DEFERRED_MAX = 10;
+/** An adaptive deferral lasts this multiple of the last response time, because a slow response shows a busy cluster. */
+const DEFER_RESPONSE_TIMES = 5;
+const DEFER_MS_MAX = 100;
+
+/**
+ * How long an entry may wait for others: not at all, for `deferMs` (`brief`), or from `deferMs` to `DEFER_MS_MAX`,
+ * depending on how slowly the cluster responds (`adaptive`).
+ */
+export type Deferral = "none" | "brief" | "adaptive";
 
 /** Sends one batch and calls `done` once when it has succeeded or failed. */
 export type StartBatch<E> = (entries: E[], done: () => void) => void;
@@ -52,6 +61,8 @@ export class Batcher<E> {
   /** Whether a waiting entry must be sent without the delay for deferrable entries. */
   #isUrgent = false;
   #lingerEndsMs = 0;
+  /** How long the batch that completed last was in flight. */
+  #lastResponseMs = 0;
   /** The number of entries in the previous batch. */
   #lastCount = 0;
   #cancelLinger: (() => void) | undefined;
@@ -76,7 +87,7 @@ export class Batcher<E> {
   }
 
   /** Adds an entry of the given size. Returns false, and adds nothing, if too many bytes are already waiting. */
-  add(entry: E, bytes: number, isDeferrable = false): boolean {
+  add(entry: E, bytes: number, deferral: Deferral = "none"): boolean {
     if (this.#bytes + bytes > this.#config.maxPendingBytes && this.#entries.length > 0) {
       return false;
     }
@@ -84,8 +95,10 @@ export class Batcher<E> {
     this.#sizes.push(bytes);
     this.#bytes += bytes;
     const { lingerMs, deferMs = 0 } = this.#config;
-    if (isDeferrable && deferMs > 0 && !this.#isUrgent && this.#entries.length < DEFERRED_MAX) {
-      this.#linger(deferMs);
+    const isDeferrable = deferral !== "none" && deferMs > 0;
+    if (isDeferrable && !this.#isUrgent && this.#entries.length < DEFERRED_MAX) {
+      const adaptiveMs = Math.min(DEFER_RESPONSE_TIMES * this.#lastResponseMs, DEFER_MS_MAX);
+      this.#linger(deferral === "brief" ? deferMs : Math.max(deferMs, adaptiveMs));
       return true;
     }
     this.#isUrgent = true;
@@ -174,10 +187,12 @@ export class Batcher<E> {
       this.#cancelLinger?.();
       this.#cancelLinger = undefined;
     }
+    const startedMs = this.#lastStartMs;
     let ended = false;
     this.#start(batch, () => {
       if (ended) return;
       ended = true;
+      this.#lastResponseMs = this.#timers.nowMs() - startedMs;
       this.#onBatchDone();
     });
   }

@@ -24,6 +24,11 @@ export function countsInterruptions(level: number): boolean {
   return level > LEVEL_MIN;
 }
 
+/** Whether a cluster at `level` sets `isEndAwaited` in receive responses. If it does not, any job may hold a slot. */
+export function reportsAwaitedEnds(level: number): boolean {
+  return level > LEVEL_MIN;
+}
+
 /** Creates the error for a feature that the node at `url` would ignore. A current node checks the level itself. */
 export function unsupportedFeatureError(feature: string, url: string): KQueueyError {
   const text = `the node at ${url} does not support ${feature}: ${UPGRADE_ADVICE}`;

@@ -68,6 +68,8 @@ export interface DeliveryContext {
   readonly timers: Timers;
   /** Returns the calls that the renewal thread takes over, if the client has such a thread. */
   sharedCalls?(): SharedCalls | undefined;
+  /** Whether the cluster says in its responses if other messages may be waiting for the received ones to end. */
+  reportsAwaitedEnds?(): boolean;
   /** The monotonic time of the latest delivery, if its response said that the queue discards stack traces. */
   discardedStacksAtMs?: number | undefined;
 }

@@ -11,6 +11,8 @@ import type { LeaseEnding, ReceiptRef } from "./receipt-operation.ts";
 export interface Grant {
   /** Whether last attempts are provisional until the worker claims them. */
   readonly requiresClaims: boolean;
+  /** Whether other messages may be waiting for these to end, because of a slot, a limit or a maximum length. */
+  readonly isEndAwaited: boolean;
   /** A worker calls this when it gets the messages. They must not start if the renewal thread has taken the poll. */
   readonly endPoll: EndSharedCall | undefined;
 }

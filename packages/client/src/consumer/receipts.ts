@@ -10,8 +10,9 @@
 import { CLIENT_CAPS, KQueueyError } from "@kqueuey/contract";
 import type { CallOptions, ReceiptOutcome } from "../api/types.ts";
 import { allSettledOrThrow } from "../async/all-settled.ts";
-import { Batcher, type BatcherConfig } from "../async/batcher.ts";
+import { Batcher, type BatcherConfig, type Deferral } from "../async/batcher.ts";
 import { noop } from "../async/noop.ts";
+import { RoundTripMeter } from "../async/round-trip-meter.ts";
 import { CompletionBatcher } from "../follow-ups/completion-batcher.ts";
 import { hasActiveHolder, type LeaseHolder } from "../rpc/call.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
@@ -81,6 +82,8 @@ export class Receipts {
   isLimited = false;
   /** Sends the acknowledgements that have a result or follow-up messages. */
   readonly completions: CompletionBatcher;
+  /** Measures the batched calls and the completions, for the prefetch of the queue's workers. */
+  readonly roundTrip: RoundTripMeter;
   readonly #queue: string;
   readonly #rpc: RpcClient;
   readonly #ids: RequestIds;
@@ -91,14 +94,15 @@ export class Receipts {
   #drainLimits = 0;
   #isFlushScheduled = false;
 
-  /** `deferMs` is how long a tombstone that no caller awaits may be deferred to share a batch. */
+  /** `deferMs` is how long a tombstone that no caller awaits may be deferred briefly, to share a batch. */
   constructor(
     queue: string,
     rpc: RpcClient,
     ids: RequestIds,
     { deferMs, reporter }: Pick<RequestHead, "reporter"> & { readonly deferMs: number },
   ) {
-    this.completions = new CompletionBatcher(queue, rpc, ids);
+    this.roundTrip = new RoundTripMeter(rpc.timers);
+    this.completions = new CompletionBatcher(queue, rpc, ids, this.roundTrip);
     this.#queue = queue;
     this.#rpc = rpc;
     this.#ids = ids;
@@ -107,9 +111,9 @@ export class Receipts {
   }
 
   /** Adds `entry` to the next batch for its action. A deferrable entry may wait for others to join it. */
-  add(action: ReceiptAction, entry: ReceiptEntry, isDeferrable = false): void {
+  add(action: ReceiptAction, entry: ReceiptEntry, deferral: Deferral = "none"): void {
     const batcher = this.#batchersOf(entry).unawaited[action];
-    if (!batcher.add(entry, RECEIPT_BYTES, isDeferrable && !this.isLimited))
+    if (!batcher.add(entry, RECEIPT_BYTES, this.isLimited ? "none" : deferral))
       this.#rejectEntry(entry);
   }
 
@@ -297,7 +301,7 @@ export class Receipts {
     // messages alive until a full collection.
     const persists = (): boolean => entries.some(hasActiveHolder);
     call.persists = persists;
-    this.#rpc.call(call, options).then(
+    this.roundTrip.measure(this.#rpc.call(call, options)).then(
       ({ exceptions, sentMs }) => {
         done();
         const byIndex = new Map(exceptions.map((result) => [result.index, result]));

@@ -278,7 +278,9 @@ export class Receiver {
     this.#context.receipts.isLimited = this.#pacing === "limited";
     if (all.length > 0)
       this.#context.discardedStacksAtMs = discardsStacks ? respondedMs : undefined;
-    const grant = { requiresClaims, endPoll };
+    const isEndAwaited =
+      response.isEndAwaited === true || this.#context.reportsAwaitedEnds?.() !== true;
+    const grant = { requiresClaims, isEndAwaited, endPoll };
     const delivered = all.map(
       (hot) => new DeliveredMessage(hot, this.#context, respondedMs, grant),
     );

@@ -25,6 +25,7 @@ import {
 import type { CallOptions } from "../api/types.ts";
 import { Batcher, type BatcherConfig } from "../async/batcher.ts";
 import { PendingCalls } from "../async/pending-calls.ts";
+import type { RoundTripMeter } from "../async/round-trip-meter.ts";
 import { Semaphore } from "../async/semaphore.ts";
 import type { Turn } from "../async/turns.ts";
 import { FAN_IN_FEATURE } from "../producer/fan-in-options.ts";
@@ -80,15 +81,17 @@ export class CompletionBatcher {
   readonly #queue: string;
   readonly #rpc: RpcClient;
   readonly #ids: RequestIds;
+  readonly #roundTrip: RoundTripMeter;
   readonly #batchers = new Map<string, Batcher<Entry>>();
   readonly #repeats = new Semaphore(REPEATS_MAX);
   readonly #held: HeldCompletions<Entry>;
   #isFlushScheduled = false;
 
-  constructor(queue: string, rpc: RpcClient, ids: RequestIds) {
+  constructor(queue: string, rpc: RpcClient, ids: RequestIds, roundTrip: RoundTripMeter) {
     this.#queue = queue;
     this.#rpc = rpc;
     this.#ids = ids;
+    this.#roundTrip = roundTrip;
     this.#held = new HeldCompletions(rpc, (entry) => {
       this.#batcherOf(entry).add(entry, sizeOf(entry));
       this.flushOnNextTick();
@@ -206,7 +209,7 @@ export class CompletionBatcher {
         done();
       },
     };
-    this.#rpc.call(call, {}).then(
+    this.#roundTrip.measure(this.#rpc.call(call, {})).then(
       (outcomes) => {
         done();
         entries.forEach((entry, index) => {
@@ -290,7 +293,8 @@ export class CompletionBatcher {
       persists: () => hasActiveHolder(entry),
       ...retries,
     };
-    return this.#rpc.call(call, options).then((outcome) => settle(entry, outcome), entry.reject);
+    const response = this.#roundTrip.measure(this.#rpc.call(call, options));
+    return response.then((outcome) => settle(entry, outcome), entry.reject);
   }
 }
 

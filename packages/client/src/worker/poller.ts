@@ -17,6 +17,7 @@ import { reusableAbortController } from "../async/abort-listeners.ts";
 import { ArrivalRate } from "../async/arrival-rate.ts";
 import { noop } from "../async/noop.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
+import type { Receipts } from "../consumer/receipts.ts";
 import type { Pacing, PollKind, Receiver } from "../consumer/receiver.ts";
 import type { LeaseManagerDeps } from "../leases/lease-manager.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
@@ -48,6 +49,7 @@ export type ClientLoad = Pick<RpcClient, "isBusy" | "isSaturated">;
 interface PollerDeps extends Pick<LeaseManagerDeps, "timers" | "renewalThread"> {
   readonly queue: string;
   readonly receiver: Pick<Receiver, "receive">;
+  readonly receipts: Pick<Receipts, "roundTrip">;
   pacing(): Pacing;
   readonly clientLoad: ClientLoad;
 }
@@ -242,7 +244,7 @@ export class Poller {
         this.#backoff.reset();
         this.#isTrafficSparse = this.#isSparse(received.length, maxMessages);
         const nowMs = timers.nowMs();
-        worker.prefetchTuner.update(received.length, nowMs);
+        worker.prefetchTuner.update(received.length, nowMs, this.#deps.receipts.roundTrip.ms);
         if (received.length === 0) this.#afterEmptyPoll(pauseAfterEmpty(startedMs, nowMs));
         else if (this.#mayAccumulate(received, maxMessages, nowMs)) this.#pause(SATURATED_PAUSE_MS);
         worker.deliver(received, maxMessages);

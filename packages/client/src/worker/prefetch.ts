@@ -7,13 +7,20 @@
  */
 import type { Pacing } from "../consumer/receiver.ts";
 
-/** The worker prefetches as many messages as its handlers can finish in this time, which covers a few polls. */
+/** A nearby worker prefetches as many messages as its handlers can finish in this time, which covers a few polls. */
 const PREFETCH_WINDOW_MS = 50;
+/**
+ * The window of a distant worker covers this many round trips. The worker polls when half of the prefetched messages
+ * are used up, so the other half must outlast one round trip.
+ */
+const WINDOW_ROUND_TRIPS = 3;
+/** The longest window. A prefetched message must start well before the prefetch buffer releases it as stale. */
+const WINDOW_MAX_MS = 500;
 const PREFETCH_MAX = 1_000;
 /** A handler is fast if it ends within this time. Fast handlers are counted in periods of the same length. */
 const FAST_MS = 500;
 
-/** Derives one worker's prefetch count from the throughput of its handlers. */
+/** Derives one worker's prefetch count from the throughput of its handlers and its distance from the cluster. */
 export class PrefetchTuner {
   readonly #concurrency: number;
   readonly #minimum: number;
@@ -92,8 +99,8 @@ export class PrefetchTuner {
     this.#periodEndsMs = nowMs + FAST_MS;
   }
 
-  /** Updates the count after a response with `received` messages. */
-  update(received: number, nowMs: number): void {
+  /** Updates the count after a response with `received` messages. `roundTripMs` must exclude a long poll's wait. */
+  update(received: number, nowMs: number, roundTripMs = 0): void {
     this.#knowsPacing ||= received > 0;
     this.#advance(nowMs);
     const passedMs = nowMs - this.#sinceMs;
@@ -102,7 +109,8 @@ export class PrefetchTuner {
     if (this.#done === 0 && passedMs < PREFETCH_WINDOW_MS) return;
     // Waiting for the cluster does not count. Slow responses would otherwise shrink the polls, and slow it further.
     const busyMs = Math.max(1, Math.min(passedMs, this.#busyMs));
-    const wanted = Math.ceil((this.#done * PREFETCH_WINDOW_MS) / busyMs);
+    const distantMs = Math.min(WINDOW_ROUND_TRIPS * roundTripMs, WINDOW_MAX_MS);
+    const wanted = Math.ceil((this.#done * Math.max(PREFETCH_WINDOW_MS, distantMs)) / busyMs);
     // At most double the count in one step, because a few fast handlers do not prove that later handlers will be fast.
     this.#count = Math.max(this.#minimum, Math.min(wanted, 2 * this.#count, PREFETCH_MAX));
     this.#done = 0;

@@ -5,6 +5,7 @@
  */
 import { KQueueyError } from "@kqueuey/contract";
 import type { ReceiptOutcome } from "../api/types.ts";
+import type { Deferral } from "../async/batcher.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { groupOf } from "../consumer/receipt-groups.ts";
 import {
@@ -117,6 +118,8 @@ interface Details extends Partial<Retry> {
   readonly onSettled?: () => void;
 }
 
+/** A shorter lease could expire during an adaptive deferral, because it cannot be renewed reliably. */
+const ADAPTIVE_LEASE_MIN_MS = 1_000;
 const NO_DETAILS: Details = {};
 const EXPECTS_LEASE: Details = { expectsLease: true };
 
@@ -194,7 +197,8 @@ export class Settlements {
     settlement.message.settled = true;
     settlement.message.ending = settlement;
     this.#pending += 1;
-    this.#deps.receipts.add(settlement.action, settlement, !this.#isFlushing);
+    const deferral = this.#isFlushing ? "none" : deferralOf(settlement.message);
+    this.#deps.receipts.add(settlement.action, settlement, deferral);
   }
 
   /** Called by a settlement with its outcome. */
@@ -213,6 +217,17 @@ export class Settlements {
     }
     this.#deps.ended(message);
   }
+}
+
+/**
+ * Decides how long the tombstone of a job may wait for others. A sender may be waiting for a job that keeps a result,
+ * even if its handler returned nothing. The end of a unique job frees its key, and the end of a child may release its
+ * parent. A FIFO queue, and a queue that is near a limit, defer nothing.
+ */
+function deferralOf(message: DeliveredMessage): Deferral {
+  if (message.keepsResult) return message.isResultOptional ? "brief" : "none";
+  const isAwaited = message.hasParent || message.grant?.isEndAwaited !== false;
+  return isAwaited || message.leaseMs < ADAPTIVE_LEASE_MIN_MS ? "brief" : "adaptive";
 }
 
 /**
