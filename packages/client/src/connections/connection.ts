@@ -29,6 +29,7 @@ import {
   WireWriter,
 } from "@kqueuey/contract";
 import type { SocketEvents, StreamSocket, Transport } from "../api/transport.ts";
+import { SendWindow } from "./send-window.ts";
 import { SilenceDetector } from "./silence-detector.ts";
 import { UPGRADE_ADVICE, unservedLevelReason } from "./supported-nodes.ts";
 
@@ -111,6 +112,7 @@ export class Connection {
   readonly url: string;
   /** When the connection attempt began. */
   readonly startedMs: number;
+  readonly sendWindow: SendWindow;
   readonly #config: ConnectionConfig;
   readonly #transport: Transport;
   readonly #events: ConnectionEvents;
@@ -176,6 +178,7 @@ export class Connection {
     this.#transport = transport;
     this.#events = events;
     this.startedMs = transport.timers.nowMs();
+    this.sendWindow = new SendWindow(transport.timers);
     this.#lastReceivedMs = this.startedMs;
     this.#cancelTimer = transport.timers.schedule(HANDSHAKE_TIMEOUT_MS, () =>
       this.#close(`the handshake timed out after ${HANDSHAKE_TIMEOUT_MS} ms`),

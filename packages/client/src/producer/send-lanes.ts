@@ -1,12 +1,14 @@
 /**
  * Assigns the sends of one queue to batches and partitions, so that an unavailable partition delays only the sends that
- * need it. A queue that is not partitioned has one batcher and nothing else.
+ * need it. A queue without partitions or children has one batcher and nothing else.
  *
  * - Any partition can store the batch of a standard queue. Each batch goes to the partition with the fewest batches in
  *   flight, so a partition that does not respond gets few of them.
  * - A FIFO message group belongs to one partition, so each partition has a batcher of its own: a lane. A lane sends one
  *   batch at a time, and the lanes for a new number of partitions wait for the earlier ones. No send therefore
  *   overtakes another of its message group by taking a different path.
+ * - A child also needs the Raft group of its parent. In a standard queue, the children of each parent queue therefore
+ *   have a lane of their own, so that other sends neither fail with them nor wait behind them.
  */
 import { createHash } from "node:crypto";
 import { CLIENT_CAPS } from "@kqueuey/contract";
@@ -36,6 +38,8 @@ export class SendLanes<E> {
   #lanes: readonly Batcher<E>[];
   /** The lanes for earlier numbers of partitions that still have entries. */
   readonly #retired = new Set<Batcher<E>>();
+  /** The lanes of children by the queue of their parents, for as long as they have entries. */
+  readonly #childLanes = new Map<string, Batcher<E>>();
   readonly #routes = new Map<string, number>();
   /** The number of calls in flight by partition index. */
   readonly #inFlight = new Map<number, number>();
@@ -43,23 +47,34 @@ export class SendLanes<E> {
 
   constructor(deps: SendLanesDeps<E>) {
     this.#deps = deps;
-    const { timers, config, isFifo, partitionCount, start } = deps;
-    const maxInFlight = (): number => {
-      const count = partitionCount();
-      // Even if all partitions but one hold a batch without responding, that one can have the configured number.
-      return isFifo && count > 1 ? 1 : config.maxInFlight + count - 1;
-    };
+    const { timers, config, start } = deps;
     const startAnywhere: StartBatch<E> = (entries, done) => start(entries, done, undefined);
-    this.#lanes = [new Batcher(timers, config, startAnywhere, maxInFlight)];
+    this.#lanes = [new Batcher(timers, config, startAnywhere, this.#maxInFlight)];
+  }
+
+  readonly #maxInFlight = (): number => {
+    const { config, isFifo, partitionCount } = this.#deps;
+    const count = partitionCount();
+    // Even if all partitions but one hold a batch without responding, that one can have the configured number.
+    return isFifo && count > 1 ? 1 : config.maxInFlight + count - 1;
+  };
+
+  get #allLanes(): Batcher<E>[] {
+    return [...this.#retired, ...this.#lanes, ...this.#childLanes.values()];
   }
 
   /** The entries that have not been sent yet. */
   get waiting(): readonly E[] {
-    return [...this.#retired, ...this.#lanes].flatMap(({ waiting }) => waiting);
+    return this.#allLanes.flatMap(({ waiting }) => waiting);
   }
 
   /** Adds an entry of the given size. Returns false, and adds nothing, if too many bytes are waiting in its lane. */
-  add(entry: E, bytes: number, groupId: string | undefined): boolean {
+  add(entry: E, bytes: number, groupId: string | undefined, parentQueue?: string): boolean {
+    if (parentQueue !== undefined && !this.#deps.isFifo)
+      return (this.#childLanes.get(parentQueue) ?? this.#addChildLane(parentQueue)).add(
+        entry,
+        bytes,
+      );
     const count = this.#deps.isFifo ? this.#deps.partitionCount() : 1;
     if (count !== this.#lanes.length) this.#replaceLanes(count);
     const index = count === 1 ? 0 : this.#routeOf(groupId ?? "") % count;
@@ -68,7 +83,7 @@ export class SendLanes<E> {
 
   /** Flushes, and resolves when no entry is waiting or in flight. */
   async idle(): Promise<void> {
-    await Promise.all([...this.#retired, ...this.#lanes].map((lane) => lane.idle()));
+    await Promise.all(this.#allLanes.map((lane) => lane.idle()));
   }
 
   /** Makes a call to the partition with the fewest calls in flight. Partitions with equal numbers take turns. */
@@ -82,6 +97,23 @@ export class SendLanes<E> {
     this.#turn = index + 1;
     this.#inFlight.set(index, loadOf(index) + 1);
     return call({ index, count }).finally(() => this.#inFlight.set(index, loadOf(index) - 1));
+  }
+
+  #addChildLane(parentQueue: string): Batcher<E> {
+    const { timers, config, start } = this.#deps;
+    let inFlight = 0;
+    const startChildren: StartBatch<E> = (entries, done) => {
+      inFlight += 1;
+      const end = (): void => {
+        inFlight -= 1;
+        if (inFlight === 0 && lane.waiting.length === 0) this.#childLanes.delete(parentQueue);
+        done();
+      };
+      start(entries, end, undefined);
+    };
+    const lane = new Batcher(timers, config, startChildren, this.#maxInFlight);
+    this.#childLanes.set(parentQueue, lane);
+    return lane;
   }
 
   #replaceLanes(count: number): void {

@@ -17,3 +17,12 @@ export function takeSendTurn(turns: Turns, messages: readonly OutgoingMessage[])
   }
   return turns.take(keys);
 }
+
+/** Returns the queue of a child's parent, unless the child has a slot or a key and must therefore keep its order. */
+export function parentQueueOfUnordered({
+  job,
+  deduplicationId,
+}: OutgoingMessage): string | undefined {
+  const isOrdered = deduplicationId !== undefined || slotOf(job) !== undefined;
+  return isOrdered ? undefined : job?.parent?.queue;
+}

@@ -28,6 +28,7 @@ import { noop } from "../async/noop.ts";
 import { Turns } from "../async/turns.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
+import { MESSAGE_OVERHEAD_BYTES, SenderLoad } from "../rpc/send-backlog.ts";
 import { timeLeft, timeoutError, withDeadline } from "../rpc/with-deadline.ts";
 import { checkedLater, checkOptions, checkRange, type RulesOf } from "../validation/arguments.ts";
 import type { InvalidMessage } from "../validation/data-schema.ts";
@@ -36,8 +37,15 @@ import { batchNeedsFanIn, FAN_IN_FEATURE } from "./fan-in-options.ts";
 import { readKeyedBatch } from "./keyed-batch.ts";
 import { type OutgoingMessage, type QueueTraits, toOutgoingMessage } from "./outgoing-message.ts";
 import { divideRejected } from "./rejected-batches.ts";
+import {
+  overloadError,
+  SendBatch,
+  type SendBatchDeps,
+  type SendEntry,
+  weightOf,
+} from "./send-batch.ts";
 import { type PartitionChoice, SendLanes } from "./send-lanes.ts";
-import { takeSendTurn } from "./send-order.ts";
+import { parentQueueOfUnordered, takeSendTurn } from "./send-order.ts";
 import { writeSendRequest } from "./send-request.ts";
 
 /**
@@ -54,19 +62,6 @@ const BATCH: RulesOf<BatchOptions> = {
   maxInFlight: checkedLater,
   maxPendingBytes: checkedLater,
 };
-
-/** A message in a batch, with the callbacks of its caller. */
-interface SendEntry {
-  readonly message: OutgoingMessage;
-  readonly resolve: (sent: Sent) => void;
-  readonly reject: (error: unknown) => void;
-  /** The caller's deadline, in monotonic milliseconds. */
-  readonly endsMs: number;
-  /** Whether the caller set its own timeout, in which case it also has its own timer. */
-  readonly hasOwnTimeout: boolean;
-  /** Whether the caller has stopped waiting. If the batch has not been sent yet, it leaves the message out. */
-  isAbandoned: boolean;
-}
 
 /** The collaborators of `Sender`. */
 export interface SenderDeps {
@@ -91,6 +86,10 @@ export class Sender {
   readonly #held = new Set<readonly SendEntry[]>();
   readonly #traits: QueueTraits;
   readonly #readPartitions: SenderDeps["readPartitions"];
+  readonly #load: SenderLoad;
+  readonly #batchDeps: SendBatchDeps;
+  /** Refused sends share one error, because capturing a stack trace costs more than a send. */
+  #refusal: KQueueyError | undefined;
   #hasWarned = false;
   #isDescribing = false;
   /** The error of the last attempt, unless a response has arrived since. */
@@ -104,6 +103,8 @@ export class Sender {
     this.#rpc = rpc;
     this.#ids = ids;
     this.#config = config;
+    this.#load = new SenderLoad(rpc.sendBacklog);
+    this.#batchDeps = { timers: rpc.timers, load: this.#load, name };
     this.#lanes = new SendLanes({
       timers: rpc.timers,
       config,
@@ -120,11 +121,20 @@ export class Sender {
       options.timeoutMs === undefined ? options : { ...options, waitReason: this.#waitReason },
       (resolve, reject) => {
         const message = toOutgoingMessage(input, this.#traits);
-        const { timers, timeoutMs } = this.#rpc;
-        const endsMs = timers.nowMs() + (options.timeoutMs ?? timeoutMs);
+        const timeoutMs = options.timeoutMs ?? this.#rpc.timeoutMs;
+        // Sends with short timeouts leave the backlog sooner than its size suggests.
+        if (this.#load.isBeyond(Math.max(timeoutMs, this.#rpc.timeoutMs))) {
+          this.#refusal ??= overloadError(this.#name);
+          reject(this.#refusal);
+          return;
+        }
+        const endsMs = this.#rpc.timers.nowMs() + timeoutMs;
         const hasOwnTimeout = options.timeoutMs !== undefined;
-        entry = { message, resolve, reject, endsMs, hasOwnTimeout, isAbandoned: false };
-        if (!this.#lanes.add(entry, message.bytes, message.groupId)) {
+        entry = { message, resolve, reject, endsMs, timeoutMs, hasOwnTimeout, isAbandoned: false };
+        const parentQueue = message.job && parentQueueOfUnordered(message);
+        if (this.#lanes.add(entry, message.bytes, message.groupId, parentQueue)) {
+          this.#load.add(message.bytes + MESSAGE_OVERHEAD_BYTES);
+        } else {
           const { maxPendingBytes } = this.#config;
           const text = `the send buffer for ${this.#name} is full (${maxPendingBytes} bytes); await some sends`;
           reject(new KQueueyError("THROTTLED", text));
@@ -149,7 +159,11 @@ export class Sender {
     const send = async (messages: readonly OutgoingMessage[], first: number): Promise<void> => {
       if (wantIds) while (ids.length < first + messages.length) ids.push(undefined);
       try {
-        const response = await this.#call(messages, !wantIds, options);
+        const response = await this.#call(
+          new SendBatch(this.#batchDeps, messages),
+          !wantIds,
+          options,
+        );
         counts.duplicates += response.duplicates ?? 0;
         counts.replaced += response.replaced ?? 0;
         counts.unmatched += response.unmatched ?? 0;
@@ -211,7 +225,7 @@ export class Sender {
     const response: HotSendResponse =
       messages.length === 0 || messages.length < errors.length
         ? { results: failWholeBatch(errors) }
-        : await this.#call(messages, options.ids !== true, options);
+        : await this.#call(new SendBatch(this.#batchDeps, messages), options.ids !== true, options);
     const { results, duplicates = 0, replaced = 0, unmatched = 0 } = response;
     const failures = results.flatMap((each) =>
       each.ok ? [] : { index: each.index, error: each.error },
@@ -237,11 +251,11 @@ export class Sender {
     done: () => void,
     partition: PartitionChoice | undefined,
   ): void {
-    const turn = takeSendTurn(
-      this.#turns,
-      entries.map(({ message }) => message),
-    );
+    const messages = entries.map(({ message }) => message);
+    const turn = takeSendTurn(this.#turns, messages);
+    const weight = weightOf(messages);
     const end = (): void => {
+      this.#load.add(-weight);
       turn?.end();
       done();
     };
@@ -261,33 +275,41 @@ export class Sender {
     batches: readonly (readonly SendEntry[])[],
     done: () => void,
     partition: PartitionChoice | undefined,
+    wereSent = false,
   ): void {
     const [entries, ...later] = batches;
     if (entries === undefined) {
       done();
       return;
     }
-    const live = entries.filter((entry) => !entry.isAbandoned);
-    if (live.length === 0) {
-      this.#runBatches(later, done, partition);
+    const runNext = (next: typeof batches): void => this.#runBatches(next, done, partition, true);
+    const awaited = entries.filter((entry) => !entry.isAbandoned);
+    if (awaited.length === 0) {
+      runNext(later);
       return;
     }
-    const messages = live.map((entry) => entry.message);
-    const timeoutMs = timeLeft(live, this.#rpc.timers.nowMs());
-    const cancelBatchTimeout = this.#enforceBatchTimeout(live, timeoutMs);
+    const batch = new SendBatch(
+      this.#batchDeps,
+      awaited.map((entry) => entry.message),
+      awaited,
+    );
+    if (wereSent) batch.fix();
+    const timeoutMs = timeLeft(awaited, this.#rpc.timers.nowMs());
+    const cancelBatchTimeout = this.#enforceBatchTimeout(awaited, timeoutMs);
     const cancelQueuedTimeout = this.#enforceQueuedTimeout(timeoutMs);
     const cancelTimeouts = (): void => {
       cancelBatchTimeout();
       cancelQueuedTimeout();
     };
-    const onRejected = (batch: readonly SendEntry[], thrown: unknown): void => {
-      const { rejected, remaining } = divideRejected(batch, later, thrown);
+    const onRejected = (failed: readonly SendEntry[], thrown: unknown): void => {
+      const { rejected, remaining } = divideRejected(failed, later, thrown);
       const error = this.#translateError(thrown);
       for (const entry of rejected) entry.reject(error);
-      this.#runBatches(remaining, done, partition);
+      runNext(remaining);
     };
-    this.#call(messages, false, { timeoutMs }, partition).then(
+    this.#call(batch, false, { timeoutMs }, partition).then(
       ({ results }) => {
+        const live = batch.entries;
         cancelTimeouts();
         // A node stores a batch with deduplication keys in parts, and a full queue refuses each part as a whole.
         const refused: SendEntry[] = [];
@@ -300,7 +322,7 @@ export class Sender {
             queueFull = result.error;
           } else entry?.reject(result.error);
         }
-        if (queueFull === undefined) this.#runBatches(later, done, partition);
+        if (queueFull === undefined) runNext(later);
         else onRejected(refused, queueFull);
         if (results.length >= live.length) return;
         // A response must have a result for every message. If it does not, no caller may be left waiting forever.
@@ -312,7 +334,7 @@ export class Sender {
       },
       (thrown: unknown) => {
         cancelTimeouts();
-        onRejected(live, thrown);
+        onRejected(batch.entries, thrown);
       },
     );
   }
@@ -361,7 +383,7 @@ export class Sender {
   }
 
   #call(
-    messages: readonly OutgoingMessage[],
+    batch: SendBatch,
     omitSuccesses: boolean,
     options: SendBatchOptions,
     partition?: PartitionChoice,
@@ -369,7 +391,7 @@ export class Sender {
     const count = this.#rpc.partitionCountOf(this.#route);
     if (partition === undefined && count > 1) {
       return this.#lanes.onLeastBusy(count, (chosen) =>
-        this.#call(messages, omitSuccesses, options, chosen),
+        this.#call(batch, omitSuccesses, options, chosen),
       );
     }
     const { batchKey } = options;
@@ -379,6 +401,7 @@ export class Sender {
     else if (partition === undefined) requestId = this.#ids.next();
     else requestId = this.#ids.nextFor(partition.index, partition.count);
     const head = { queue: this.#name, omitSuccesses, requestId };
+    batch.flow = partition === undefined ? this.#route : `${this.#route} ${partition.index}`;
     const isTopic = this.#traits.kind === "topic";
     return this.#rpc.call(
       {
@@ -387,11 +410,17 @@ export class Sender {
         partitionKey: requestId,
         mutates: true,
         isLongPoll: false,
-        newFeature: batchNeedsFanIn(messages) ? FAN_IN_FEATURE : undefined,
-        write: (writer) => writeSendRequest(writer, head, messages),
+        send: batch,
+        newFeature: batchNeedsFanIn(batch.messages) ? FAN_IN_FEATURE : undefined,
+        write: (writer) => {
+          batch.fix();
+          const { messages } = batch;
+          writeSendRequest(writer, head, messages);
+        },
         attemptFailed: this.#attemptFailed,
         read: (bytes, start) => {
           this.#lastFailure = undefined;
+          this.#load.recordConfirmed(batch.bytes);
           return this.#reportWarning(decodeFullSendResponse(bytes, start));
         },
       },
@@ -401,6 +430,7 @@ export class Sender {
 
   readonly #attemptFailed = (error: KQueueyError): void => {
     this.#lastFailure = error;
+    this.#load.recordFailure(error);
     this.#checkPartitions(error);
   };
 

@@ -1,6 +1,14 @@
 /** The description of a call, which its caller passes to `RpcClient`. */
 
 import { KQueueyError, type Method, type PartitionKey, type WireWriter } from "@kqueuey/contract";
+import type { SendWindow, WindowRequest } from "../connections/send-window.ts";
+
+/** The part of a send or a publish that concerns the window of its connection. */
+export interface WindowedSend extends WindowRequest {
+  /** Whether the request bypasses the window, because its Raft group is known to be unavailable. */
+  readonly isExempt: boolean;
+  onEnter(window: SendWindow): void;
+}
 
 /** Describes one call: how to encode the request, decode the response and schedule it. */
 export interface Call<A> {
@@ -13,6 +21,8 @@ export interface Call<A> {
   readonly mutates: boolean;
   /** Whether the call is a long poll. Long polls have their own permits, so they do not block other calls. */
   readonly isLongPoll: boolean;
+  /** Set for a send or a publish. No other call waits for the window of its connection. */
+  readonly send?: WindowedSend;
   /** Whether the call may wait while a large fleet reconnects, as most polls of workers may. */
   readonly mayDelayReconnect?: boolean;
   /** If true, the pool takes a node that responds without a leader hint for the leader. `write` may change it. */

@@ -14,6 +14,7 @@ import { LongPollScheduler } from "./long-poll-scheduler.ts";
 import { ResultPollScheduler } from "./result-poll-scheduler.ts";
 import type { PermitSource } from "./running-call.ts";
 import { RunningCall } from "./running-call.ts";
+import { SendBacklog } from "./send-backlog.ts";
 import { StuckCalls } from "./stuck-calls.ts";
 
 /** A client with this many calls in flight, apart from long polls, is busy. */
@@ -38,6 +39,7 @@ export class RpcClient {
   /** The default timeout of a call. */
   readonly timeoutMs: number;
   readonly resultPolls: ResultPollScheduler;
+  readonly sendBacklog: SendBacklog;
   /** Limits the entries of batches that are repeated alone, so that some permits remain for other completions. */
   readonly repeats: Semaphore;
   /** Orders the completions of all queues by the slots and FIFO groups of their follow-up messages. */
@@ -67,6 +69,7 @@ export class RpcClient {
       receipt: new Semaphore(limits.maxCallsInFlight),
     };
     this.resultPolls = new ResultPollScheduler(transport.timers);
+    this.sendBacklog = new SendBacklog(transport.timers);
     this.#longPolls = new LongPollScheduler(transport.timers);
   }
 

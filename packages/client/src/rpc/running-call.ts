@@ -1,6 +1,7 @@
 /**
  * Executes one call. The call waits for a permit (which limits the calls in flight) and for a connection. It is then
- * retried on transient errors until its timeout, and leaves its permit to other calls during each backoff.
+ * retried on transient errors until its timeout, and leaves its permit to other calls during each backoff. Each attempt
+ * of a send also waits for the window of its connection, except in an outage.
  *
  * A retry repeats the request id, so the cluster recognises a call whose response was lost and does not execute it
  * twice. The cluster remembers request ids only for a limited window. Once most of that window has passed, a lost
@@ -21,8 +22,9 @@ import { whenAborted } from "../async/abort-listeners.ts";
 import { noop } from "../async/noop.ts";
 import type { Connection, ResponseSink } from "../connections/connection.ts";
 import type { Pool } from "../connections/pool.ts";
+import type { WindowTicket } from "../connections/send-window.ts";
 import { unsupportedFeatureError } from "../connections/supported-nodes.ts";
-import { type Call, cancelled, type ResponseTiming } from "./call.ts";
+import { type Call, cancelled, type ResponseTiming, type WindowedSend } from "./call.ts";
 import type { LongPoll } from "./long-poll-scheduler.ts";
 import type { StuckCall, StuckCalls } from "./stuck-calls.ts";
 import { timeoutError } from "./with-deadline.ts";
@@ -107,6 +109,7 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
   #hasSeenOutage = false;
   #connection: Connection | undefined;
   #id: number | undefined;
+  #ticket: WindowTicket | undefined;
   #cancelPermitWait: (() => void) | undefined;
   /** Cancels the wait for a connection or a backoff timer. */
   #cancelWait: () => void = noop;
@@ -182,6 +185,7 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
   response({ bytes, payloadStart: start, leaderUrl, partitions }: Frame): void {
     const connection = this.#connection;
     this.#id = undefined;
+    this.#ticket?.window.confirm(this.#ticket);
     const isLeader = this.#call.seeksLeader === true && leaderUrl === undefined;
     if (connection !== undefined && (isLeader || this.#lastError?.code === "UNAVAILABLE")) {
       this.#pool.learnRoute(this.#call.queue, this.#call.partitionKey, connection);
@@ -217,6 +221,7 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     this.#lastError = error;
     if (!isRefusal(error)) this.#recordOutage();
     this.#call.attemptFailed?.(error);
+    this.#leaveWindow();
     this.#options.stuck?.add(this);
     const { leaderUrl, retryAfterMs } = error.details;
     const hinted = typeof leaderUrl === "string";
@@ -277,7 +282,7 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
       this.#onAbort();
       return;
     }
-    const { queue, method, partitionKey, newFeature, mayDelayReconnect } = this.#call;
+    const { queue, method, partitionKey, newFeature, mayDelayReconnect, send } = this.#call;
     const connection = this.#pool.pick(queue, avoid, partitionKey, mayDelayReconnect);
     if (connection === undefined) {
       const rejection = this.#pool.configurationError();
@@ -288,6 +293,7 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
       this.#options.stuck?.add(this);
       this.#recordOutage();
       this.#cancelWait = this.#pool.whenUsable(() => this.#attempt(undefined));
+      this.#leaveWindow();
       return;
     }
     this.#cancelWait = noop;
@@ -295,6 +301,7 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
       this.fail(unsupportedFeatureError(newFeature, connection.url));
       return;
     }
+    if (send !== undefined && !this.#passWindow(send, connection)) return;
     this.#connection = connection;
     let id: number | undefined;
     try {
@@ -313,6 +320,28 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     this.#firstSentMs ??= this.#transport.timers.nowMs();
     // A long poll that has been sent is waiting for a message, not for the cluster.
     if (this.#call.isLongPoll) this.#options.stuck?.delete(this);
+  }
+
+  /** Returns true if the send may be written now. Otherwise the window repeats the attempt, or the call has ended. */
+  #passWindow(send: WindowedSend, { sendWindow }: Connection): boolean {
+    if (send.bytes === 0) {
+      this.fail(new KQueueyError("CANCELLED", "every send of the batch has ended"));
+      return false;
+    }
+    // An uncertain attempt must be repeated while the cluster still remembers its request id.
+    const hasFailed = this.#lastError !== undefined && !isRefusal(this.#lastError);
+    const isExempt = this.#mayHaveHappened || hasFailed || send.isExempt;
+    if (isExempt || this.#ticket?.window !== sendWindow) this.#leaveWindow();
+    if (isExempt) return true;
+    send.onEnter(sendWindow);
+    this.#ticket ??= sendWindow.enter(send, () => this.#attempt(undefined));
+    return this.#ticket.state !== "waiting";
+  }
+
+  #leaveWindow(): void {
+    const ticket = this.#ticket;
+    this.#ticket = undefined;
+    ticket?.window.leave(ticket);
   }
 
   #backoff(atLeastMs: number): number {
@@ -344,8 +373,10 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
       this.#persist();
       return;
     }
+    this.#ticket?.window.expire(this.#ticket);
     const last = this.#lastError;
-    const hasStarted = this.#hasPermit || last !== undefined;
+    const isBehindSends = this.#ticket?.state === "waiting";
+    const hasStarted = (this.#hasPermit && !isBehindSends) || last !== undefined;
     if (this.#id === undefined && !this.#mayHaveHappened && hasStarted) {
       // No request is in flight and no attempt can have taken effect. Report why the last attempt failed, or that no
       // node is reachable, because either is more useful than a timeout error.
@@ -354,9 +385,12 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     }
     // The last error names what is unavailable, such as one partition, and many callers log only the message.
     const why = last === undefined ? "" : `; an earlier attempt failed with: ${last.message}`;
+    const ahead = isBehindSends
+      ? "sends of this client that the node has not answered"
+      : "other calls of this client; see maxCallsInFlight";
     const message = hasStarted
       ? `timed out: no response within ${timeoutMs} ms${why}`
-      : `timed out after ${timeoutMs} ms behind other calls of this client; see maxCallsInFlight`;
+      : `timed out after ${timeoutMs} ms behind ${ahead}`;
     const details = { timeoutMs, mayHaveHappened: this.#firstSentMs !== undefined };
     const options = last === undefined ? { details } : { details, cause: last };
     this.fail(new KQueueyError("DEADLINE_EXCEEDED", message, options));
@@ -412,6 +446,7 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     this.#cancelWait();
     this.#cancelDeadline();
     this.#endAbort();
+    this.#leaveWindow();
     if (this.#hasPermit) {
       this.#hasPermit = false;
       options.permits.release(this);

@@ -1,0 +1,122 @@
+/** Tests the size, the fairness and the states of a connection's send window. */
+import { expect, test } from "vitest";
+import { ManualTime } from "../testing/manual-time.ts";
+import { SendWindow, type WindowTicket } from "./send-window.ts";
+
+const MIB = 2 ** 20;
+
+function start() {
+  const timers = new ManualTime();
+  const window = new SendWindow(timers);
+  /** The unanswered requests, oldest first. */
+  const sent: WindowTicket[] = [];
+  const neededMs: number[] = [];
+  const enter = (flow: string, bytes = MIB): WindowTicket => {
+    const trim = (ms: number): number => {
+      neededMs.push(ms);
+      return bytes;
+    };
+    const request = { flow, bytes, trim, onStalled: () => undefined };
+    const ticket = window.enter(request, () => sent.push(ticket));
+    if (ticket.state !== "waiting") sent.push(ticket);
+    return ticket;
+  };
+  const fill = (flow: string, count: number) => Array.from({ length: count }, () => enter(flow));
+  const answer = (tickets: readonly WindowTicket[]): void => {
+    for (const ticket of tickets) {
+      sent.splice(sent.indexOf(ticket), 1);
+      window.confirm(ticket);
+      window.leave(ticket);
+    }
+  };
+  /** Acts as a node that stores one request in `eachMs`. */
+  const serve = async (count: number, eachMs: number): Promise<void> => {
+    for (let left = count; left > 0; left--) {
+      await timers.advance(eachMs);
+      answer(sent.slice(0, 1));
+    }
+  };
+  return { timers, window, sent, neededMs, enter, fill, answer, serve };
+}
+
+test("requests beyond 4 MiB wait, and those of one flow start in their order", async () => {
+  const { sent, fill, enter, serve } = start();
+  const tickets = [...fill("a", 5), enter("a", 1)];
+  expect(sent).toEqual(tickets.slice(0, 4));
+  await serve(1, 1);
+  expect(sent.map((ticket) => tickets.indexOf(ticket))).toEqual([1, 2, 3, 4, 5]);
+});
+
+test("a quiet flow waits for no backlog of another, and its small request does not wait at all", async () => {
+  const { fill, enter, serve } = start();
+  fill("busy", 50);
+  expect(enter("small", 1_000).state).toBe("sent");
+  const quiet = enter("quiet", MIB / 2);
+  expect(quiet.state).toBe("waiting");
+  await serve(2, 1);
+  expect(quiet.state).toBe("sent");
+});
+
+test("quiet flows that keep arriving delay a bulk load by only a part of its own size", async () => {
+  const { fill, enter, serve } = start();
+  const last = fill("bulk", 24).at(-1);
+  for (let flow = 0; flow < 30; flow++) {
+    enter(String(flow));
+    await serve(1, 300);
+  }
+  expect(last?.state).not.toBe("waiting");
+});
+
+test("the unanswered requests of one flow do not hold up the others, and admit no more of their own", async () => {
+  const { timers, sent, fill } = start();
+  fill("unavailable", 8);
+  const healthy = fill("healthy", 4);
+  await timers.advance(300);
+  expect(healthy.map(({ state }) => state)).toEqual(["sent", "sent", "sent", "sent"]);
+  expect(sent).toHaveLength(8);
+});
+
+test("the window grows up to 64 MiB while a distant node responds without delay, and shrinks when it queues", async () => {
+  const { timers, sent, fill, answer, serve } = start();
+  fill("a", 1_000);
+  const sizes: number[] = [];
+  for (let trip = 0; trip < 6; trip++) {
+    sizes.push(sent.length);
+    await timers.advance(80);
+    answer([...sent]);
+  }
+  expect(sizes).toEqual([4, 8, 16, 32, 64, 64]);
+  await serve(200, 200);
+  expect(sent).toHaveLength(4);
+});
+
+test("a long backlog trims requests only after one has timed out, and only until it has ended", async () => {
+  const { window, sent, neededMs, fill, serve } = start();
+  const last = fill("a", 60).slice(-1);
+  await serve(10, 200);
+  expect(window.isCongested).toBe(false);
+  await serve(30, 200);
+  expect(window.isCongested).toBe(true);
+  expect(new Set(neededMs)).toEqual(new Set([0]));
+  for (const ticket of last) {
+    window.expire(ticket);
+    window.leave(ticket);
+  }
+  await serve(1, 200);
+  expect(neededMs.at(-1)).toBeGreaterThanOrEqual(1_600);
+  while (sent.length > 0) await serve(1, 200);
+  fill("a", 60);
+  await serve(40, 200);
+  expect(neededMs.at(-1)).toBe(0);
+});
+
+test("an outage is no congestion, and neither is the time right after it", async () => {
+  const { timers, window, fill, serve } = start();
+  for (let flow = 0; flow < 200; flow++) fill(String(flow), 4);
+  await serve(40, 200);
+  expect(window.isCongested).toBe(true);
+  await timers.advance(20_000);
+  expect(window.isCongested).toBe(false);
+  await serve(5, 200);
+  expect(window.isCongested).toBe(false);
+});
