@@ -21,7 +21,7 @@ export const INCIDENTS = [
 
 /** The settings of an incident. Its script draws the remaining details from the run's seed. */
 export interface IncidentPlan {
-  readonly kind: (typeof INCIDENTS)[number] | "overload";
+  readonly kind: (typeof INCIDENTS)[number] | "overload" | "sustainedOverload";
   readonly isFifo: boolean;
   readonly partitions: number;
   /** The size of a batch handler's batches, or 1 for a handler of single messages. */
@@ -61,6 +61,10 @@ const CLUSTER_JOB_MS_MAX = 40_000;
 
 /** Returns the incident of a seed, if it has one. Any 90 consecutive seeds have every kind in every variant. */
 export function drawIncident(seed: number, nodes: number): IncidentPlan | undefined {
+  if (seed % 90 === 69 && nodes > 1) {
+    const kind = "sustainedOverload";
+    return { ...PLAIN_INCIDENT, kind, concurrency: 1, attempts: 1, durationMs: 30_000 };
+  }
   if (seed % 10 === 9) {
     const queue = { isFifo: seed % 20 === 19, partitions: seed % 40 < 20 ? 1 : 3 };
     return {

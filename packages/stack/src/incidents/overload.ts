@@ -1,5 +1,6 @@
 /** The incident in which producers offer more sends than the leaders can take. */
 import { KQueueyError } from "@kqueuey/client";
+import type { Findings } from "../checks/findings.ts";
 import { type Incident, IncidentQueue, takeAll } from "./incident-queue.ts";
 
 const SENDS_PER_BURST = 40;
@@ -41,13 +42,18 @@ export async function overload(incident: Incident): Promise<void> {
   const stored = await takeAll(operator, bulk.name);
   outcomes.forEach((outcome, number) => {
     if (outcome === "THROTTLED") findings.add("refusedSends");
-    for (const body of bodies[number] ?? []) {
-      const copies = stored.filter((each) => each === body).length;
-      if (copies > (outcome === "THROTTLED" ? 0 : 1) || (outcome === "confirmed" && copies === 0))
-        findings.report(
-          "overload",
-          `message ${body} was ${outcome}, and was stored ${copies} times`,
-        );
-    }
+    for (const body of bodies[number] ?? []) checkStoredCopies(findings, stored, body, outcome);
   });
+}
+
+/** Requires one copy of a confirmed message, none of a refused one, and at most one of any other. */
+export function checkStoredCopies(
+  findings: Findings,
+  stored: readonly string[],
+  body: string,
+  outcome: string,
+): void {
+  const copies = stored.filter((each) => each === body).length;
+  if (copies > (outcome === "THROTTLED" ? 0 : 1) || (outcome === "confirmed" && copies === 0))
+    findings.report("overload", `message ${body} was ${outcome}, and was stored ${copies} times`);
 }

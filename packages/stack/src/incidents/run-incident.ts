@@ -10,6 +10,7 @@ import { longJobs, longOutage } from "./outages.ts";
 import { overload } from "./overload.ts";
 import { blockedProcess, lostWorker, poisonJob } from "./process-failures.ts";
 import { refusedProducer } from "./refused-producer.ts";
+import { sustainedOverload } from "./sustained-overload.ts";
 
 const SCRIPTS: Readonly<Record<IncidentPlan["kind"], (incident: Incident) => Promise<void>>> = {
   lostWorker,
@@ -22,6 +23,7 @@ const SCRIPTS: Readonly<Record<IncidentPlan["kind"], (incident: Incident) => Pro
   deployments,
   provokedShutdowns,
   overload,
+  sustainedOverload,
 };
 
 /** Runs an incident on a healthy cluster. Its workers keep running, so it must be the last part of a run. */

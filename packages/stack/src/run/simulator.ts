@@ -59,7 +59,7 @@ export const STACK_SIMULATOR: Simulator<StackPlan> = {
     ...FAN_IN_FEATURES,
     ...INCIDENTS,
     ...CAP_FEATURES,
-    ...["bystander", "memoryFlood", "diskFlood", "refusedSends"],
+    ...["bystander", "memoryFlood", "diskFlood", "refusedSends", "clientRefusals"],
     "correctedImports",
     "teardowns",
     "ownAcknowledgements",

@@ -198,6 +198,9 @@ export function withIncident(
   incident: IncidentPlan | undefined = drawIncident(plan.seed, plan.nodes),
 ): StackPlan {
   if (incident?.kind === "overload") return { ...plan, incident, hasLowCapacity: true };
+  // The round trips among several nodes are what limits the capacity in this incident.
+  if (incident?.kind === "sustainedOverload")
+    return { ...plan, incident, hasLowCapacity: true, nodes: 3 };
   return incident === undefined ? plan : { ...plan, incident };
 }
 

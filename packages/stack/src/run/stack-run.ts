@@ -13,6 +13,7 @@ import { StackCluster } from "../cluster/stack-cluster.ts";
 import { FanInApplication } from "../fan-in/fan-in-application.ts";
 import { FanInContext } from "../fan-in/fan-in-context.ts";
 import { runIncident } from "../incidents/run-incident.ts";
+import { PATIENT_WAITS } from "../incidents/sustained-overload.ts";
 import { changeKey, setUpKeys } from "../workload/access-keys.ts";
 import { awsPortsOf } from "../workload/aws-ports.ts";
 import { JobWorkload } from "../workload/job-workload.ts";
@@ -46,7 +47,8 @@ class StackRun {
 
   constructor(plan: StackPlan) {
     this.#plan = plan;
-    this.#stack = new StackCluster(plan);
+    const isPatient = plan.incident?.kind === "sustainedOverload";
+    this.#stack = new StackCluster(plan, isPatient ? { waits: PATIENT_WAITS } : {});
     const repartitions = plan.faults.some(({ kind }) => kind === "repartition");
     this.#tap = new LeaseTap(this.#stack, repartitions || plan.workload.partitions > 1);
   }
