@@ -1,7 +1,7 @@
 /**
  * Bounds the memory of a client's unconfirmed sends under sustained overload. A new send is refused only if the sends
  * ahead of it need longer than its timeout, even at the highest rate that the cluster has reached in the last minute.
- * An outage or a slowdown at an unchanged load therefore refuses nothing, and neither does a load that is stored in time.
+ * The client therefore refuses nothing in an outage or a slowdown at an unchanged load, or in a load that ends in time.
  */
 import type { KQueueyError } from "@kqueuey/contract";
 import type { Timers } from "../api/transport.ts";
