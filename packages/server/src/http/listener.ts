@@ -15,6 +15,7 @@ import { createServer as createTlsServer, type Server as TlsServer } from "node:
 import { KQueueyError } from "@kqueuey/contract";
 import { CallAborter } from "../broker/call-signal.ts";
 import type { AddressRange } from "../config/parse.ts";
+import { yieldToEventLoop } from "../host/host-port.ts";
 import { nodeHost } from "../host/node-host.ts";
 import type { OnRefusal } from "../observe/recent-refusals.ts";
 import { readBody, type SharedBodyLimits } from "./body.ts";
@@ -34,6 +35,7 @@ import { handleParserErrors } from "./parser-errors.ts";
 import { PendingConnections } from "./pending-connections.ts";
 import { PipelinedResponses } from "./pipelined-responses.ts";
 import { type ProtocolHandlers, rejectPlaintext, routeConnection } from "./protocol-detection.ts";
+import { ReadGate } from "./read-gate.ts";
 import { OVERLOADED, RequestScheduler } from "./request-scheduler.ts";
 import { chargeFor, isGone, rejectUpgrade, respond } from "./respond.ts";
 import { findRoute, type PlainRoute, type Routes } from "./router.ts";
@@ -103,6 +105,7 @@ const IDLE_SWEEP_MS = 50;
 const PENDING_GRACE_MS = 1_000;
 /** How long an HTTP/2 client may take to close its side after the server has closed its own. */
 const LINGER_MS = 2_000;
+const NATIVE_SEND = /^\/kqueuey\.v1\.\w+\/(Send|Publish)$/;
 
 class HttpListener implements AdoptingListener {
   readonly #options: ListenerOptions;
@@ -121,6 +124,11 @@ class HttpListener implements AdoptingListener {
   /** Connections that have not sent a byte yet, so their protocol is unknown and no protocol server owns them. */
   readonly #silent = new Set<Socket>();
   readonly #pending = new PendingConnections();
+  readonly #gate = new ReadGate<Duplex>({
+    host: nodeHost,
+    idleMs: () => performance.eventLoopUtilization().idle,
+    isIdle: (socket) => this.#pending.isIdle(socket),
+  });
   readonly #sessions = new Set<Http2Session>();
   #hasAdopted = false;
   #draining = false;
@@ -190,8 +198,13 @@ class HttpListener implements AdoptingListener {
     clearTimeout(graceTimer);
   }
 
-  #drain(): Promise<void> {
+  async #drain(): Promise<void> {
     this.#draining = true;
+    if (this.#gate.stop()) {
+      // A connection with an unread request would be closed as idle. The event loop polls between two yields.
+      await yieldToEventLoop(nodeHost);
+      await yieldToEventLoop(nodeHost);
+    }
     return new Promise((resolve) => {
       const finish = (): void => {
         clearInterval(sweep);
@@ -230,6 +243,7 @@ class HttpListener implements AdoptingListener {
       http1: (socket) => {
         this.#silent.delete(socket);
         this.#pending.addHttp1(socket);
+        socket.once("close", () => this.#gate.forget(socket));
         serveHttp1?.call(server, socket);
       },
       http2: (socket) => {
@@ -321,6 +335,7 @@ class HttpListener implements AdoptingListener {
 
   #onRequest(request: NodeRequest, response: NodeResponse): void {
     this.#pipelined.watch(request, response);
+    this.#gate.forget(request.socket);
     const head = readHead(request);
     let route = findRoute(this.#routes, head);
     const limit = this.#options.connectionLimit;
@@ -341,8 +356,16 @@ class HttpListener implements AdoptingListener {
         this.#fail(response, error, head),
       );
     } else {
+      if (NATIVE_SEND.test(head.path)) this.#countSend(request, response);
       route.handle(request, response);
     }
+  }
+
+  /** An HTTP/2 connection carries other calls beside its sends, so the gate leaves it to its limit on streams. */
+  #countSend({ httpVersionMajor, socket }: NodeRequest, response: NodeResponse): void {
+    if (httpVersionMajor !== 1 || isGone(response)) return;
+    this.#gate.onSend();
+    response.once("close", () => this.#gate.onAnswered(socket));
   }
 
   async #handlePlain(
@@ -360,6 +383,7 @@ class HttpListener implements AdoptingListener {
     }
     const { bytes, releasePermit } = body;
     const kind = handler.kindOf?.(head, bytes) ?? "operator";
+    if (kind === "send") this.#countSend(request, response);
     const isAdmitted = await this.#scheduler.join(kind, bytes.length);
     if (!isAdmitted || isGone(response)) {
       this.#bodyLimits.budget.release(bytes.length);

@@ -37,10 +37,15 @@ export class PendingConnections {
     this.#http1.delete(socket);
   }
 
+  /** Whether `socket` is an open HTTP/1.1 connection that has no response in progress. */
+  isIdle(socket: Duplex): boolean {
+    return this.#http1.has(socket) && currentResponse(socket) === undefined;
+  }
+
   /** Destroys every tracked connection that has no response in progress. */
   destroyAll(): void {
     for (const socket of this.#handshakes.values()) socket.destroy();
-    for (const socket of this.#http1) if (currentResponse(socket) === undefined) socket.destroy();
+    for (const socket of this.#http1) if (this.isIdle(socket)) socket.destroy();
   }
 }
 
