@@ -77,11 +77,11 @@ export class Kubelet {
     writeFileSync(join(this.folder, `names.json.${name}.lost`), "");
   }
 
-  /** Starts running pods. `ca` verifies their readiness probes. */
-  start(ca: Buffer): void {
+  /** Starts running pods. */
+  start(): void {
     this.#loop = (async () => {
       while (!this.#isStopped) {
-        await this.#reconcile(ca);
+        await this.#reconcile();
         await pause(POLL_MS);
       }
     })();
@@ -96,7 +96,7 @@ export class Kubelet {
     }
   }
 
-  async #reconcile(ca: Buffer): Promise<void> {
+  async #reconcile(): Promise<void> {
     const listed = listAt(await this.#plane.request(this.#podsPath), "items");
     const manifests = new Map(listed.map((each) => [textAt(at(each, "metadata"), "uid"), each]));
     for (const [uid, pod] of this.#pods) {
@@ -125,7 +125,7 @@ export class Kubelet {
       if (this.suspended.has(pod.name)) signal(pod, "SIGKILL");
       else if (pod.process === undefined && pod.state !== "finished") this.#run(pod);
     }
-    await Promise.all(running.filter((pod) => !isJob(pod)).map((pod) => this.#probe(pod, ca)));
+    await Promise.all(running.filter((pod) => !isJob(pod)).map((pod) => this.#probe(pod)));
   }
 
   get #podsPath(): string {
@@ -175,6 +175,7 @@ export class Kubelet {
     const variables: Record<string, string> = {
       KQUEUEY_CLIENT_LISTEN: `${address}:9324`,
       KQUEUEY_PEER_LISTEN: `${address}:9325`,
+      KQUEUEY_PROBE_LISTEN: `${address}:9326`,
       KQUEUEY_STORAGE_DIRECTORY: "/data",
       TMPDIR: "/tmp",
     };
@@ -212,9 +213,9 @@ export class Kubelet {
     return folder;
   }
 
-  async #probe(pod: Pod, ca: Buffer): Promise<void> {
-    const url = `https://${pod.address}:9324/readyz`;
-    const isReady = await httpRequest(url, { ca, signal: AbortSignal.timeout(10_000) }).then(
+  async #probe(pod: Pod): Promise<void> {
+    const url = `http://${pod.address}:9326/readyz`;
+    const isReady = await httpRequest(url, { signal: AbortSignal.timeout(10_000) }).then(
       ({ status }) => status === 200,
       () => false,
     );

@@ -161,7 +161,7 @@ async function openRelease(skip: TestContext["skip"]) {
   await plane.start();
   await plane.kubectl("create", "namespace", NAMESPACE);
   const ca = await writeSecrets(kubelet);
-  kubelet.start(ca);
+  kubelet.start();
 
   const endpoints = [0, 1, 2]
     .flatMap((at) => kubelet.addressesOf(`orders-${at}`))

@@ -118,10 +118,13 @@ test("Argo CD runs a hook that needs Secrets in their wave, and before the State
 });
 
 test.for<readonly [Record<string, string>, string]>([
-  [{ CHART_POD_IP: "10.0.0.1", CHART_POD_ZONE: "" }, "0.0.0.0:9324 0.0.0.0:9325 unset"],
-  [{ CHART_POD_IP: "fd00::1", CHART_POD_ZONE: "a" }, "[::]:9324 [::]:9325 a"],
-  [{ CHART_POD_IP: "fd00::1", KQUEUEY_PEER_LISTEN: "own:1" }, "[::]:9324 own:1 unset"],
-  [{ CHART_POD_ZONE: "a", KQUEUEY_ZONE: "own" }, "0.0.0.0:9324 0.0.0.0:9325 own"],
+  [
+    { CHART_POD_IP: "10.0.0.1", CHART_POD_ZONE: "" },
+    "0.0.0.0:9324 0.0.0.0:9325 0.0.0.0:9326 unset",
+  ],
+  [{ CHART_POD_IP: "fd00::1", CHART_POD_ZONE: "a" }, "[::]:9324 [::]:9325 [::]:9326 a"],
+  [{ CHART_POD_IP: "fd00::1", KQUEUEY_PEER_LISTEN: "own:1" }, "[::]:9324 own:1 [::]:9326 unset"],
+  [{ CHART_POD_ZONE: "a", KQUEUEY_ZONE: "own" }, "0.0.0.0:9324 0.0.0.0:9325 0.0.0.0:9326 own"],
 ])(
   "a pod with %j gives its node the addresses and zone %s",
   async ([variables, expected], { skip }) => {
@@ -131,7 +134,7 @@ test.for<readonly [Record<string, string>, string]>([
     );
     const folder = mkdtempSync(join(tmpdir(), "kqueuey-script-"));
     onTestFinished(() => rmSync(folder, { recursive: true }));
-    const program = `#!/bin/sh\necho "$1 $KQUEUEY_CLIENT_LISTEN $KQUEUEY_PEER_LISTEN \${KQUEUEY_ZONE-unset}"\n`;
+    const program = `#!/bin/sh\necho "$1 $KQUEUEY_CLIENT_LISTEN $KQUEUEY_PEER_LISTEN $KQUEUEY_PROBE_LISTEN \${KQUEUEY_ZONE-unset}"\n`;
     writeFileSync(join(folder, "kqueuey"), program, { mode: 0o755 });
     const image =
       readFileSync(join(CHART, "../../docker/Dockerfile"), "utf8").match(/\w+_LISTEN=\S+/g) ?? [];

@@ -70,10 +70,12 @@ spec:
               export KQUEUEY_NODE_ID=$((${POD_NAME##*-} + 1))
               export KQUEUEY_PEER_ADDRESS="${KQUEUEY_PEER_ADDRESS:-$POD_NAME.{{ .Release.Name }}-nodes:9325}"
               if [ -n "$CHART_POD_ZONE" ]; then export KQUEUEY_ZONE="${KQUEUEY_ZONE:-$CHART_POD_ZONE}"; fi
+              export KQUEUEY_PROBE_LISTEN="${KQUEUEY_PROBE_LISTEN:-0.0.0.0:9326}"
               # The image listens only on IPv4, because a kernel may lack IPv6.
               case "$CHART_POD_IP" in *:*)
                 if [ "$KQUEUEY_CLIENT_LISTEN" = 0.0.0.0:9324 ]; then export KQUEUEY_CLIENT_LISTEN='[::]:9324'; fi
                 if [ "$KQUEUEY_PEER_LISTEN" = 0.0.0.0:9325 ]; then export KQUEUEY_PEER_LISTEN='[::]:9325'; fi
+                if [ "$KQUEUEY_PROBE_LISTEN" = 0.0.0.0:9326 ]; then export KQUEUEY_PROBE_LISTEN='[::]:9326'; fi
               esac
               if [ "$KQUEUEY_NODE_ID" -gt {{ $installed.initialNodes }} ]; then
                 unset KQUEUEY_PEERS
@@ -86,18 +88,23 @@ spec:
           ports:
             - { name: http, containerPort: 9324 }
             - { name: peers, containerPort: 9325 }
+            # On the client port, a probe would wait behind the connections of an overload.
+            - { name: probes, containerPort: 9326 }
           readinessProbe:
-            httpGet: { path: /readyz, port: http, scheme: {{ include "kqueuey.scheme" . | upper }} }
+            httpGet: { path: /readyz, port: probes }
+            timeoutSeconds: 3
             periodSeconds: 2
           {{- if not .Values.maintenance }}
           # Liveness does not depend on quorum, so a quorum loss does not cause restart loops.
           livenessProbe:
-            httpGet: { path: /healthz, port: http, scheme: {{ include "kqueuey.scheme" . | upper }} }
+            httpGet: { path: /healthz, port: probes }
+            timeoutSeconds: 3
             periodSeconds: 10
             failureThreshold: 6
           # Allows ten minutes for a node with a large data directory to start.
           startupProbe:
-            httpGet: { path: /healthz, port: http, scheme: {{ include "kqueuey.scheme" . | upper }} }
+            httpGet: { path: /healthz, port: probes }
+            timeoutSeconds: 3
             periodSeconds: 2
             failureThreshold: 300
           {{- end }}

@@ -46,7 +46,7 @@ export interface JoiningNode extends NodeAddresses {
 const CONFIG = "kqueuey.yaml";
 const SHARED_FILES = [CONFIG, "ca.crt", "sealing.key", "access-keys.yaml"];
 const OWN_KEYS =
-  "clusterId|nodeId|peers|clientUrl|clientListen|peerListen|peerAddress|join|token|zone|bootstrap";
+  "clusterId|nodeId|peers|clientUrl|clientListen|peerListen|probeListen|peerAddress|join|token|zone|bootstrap";
 /** Matches the settings that belong to one node, including any continuation lines. */
 const OWN_SETTINGS = new RegExp(`^(?:${OWN_KEYS}) *:.*\n(?:[ -].*\n)*`, "gm");
 

@@ -327,6 +327,11 @@ describe("invalid configurations", () => {
       "peerListen is 0.0.0.0:9324, the same as clientListen",
     ],
     [
+      "one address for probes and peers",
+      { flags: { probeListen: "0.0.0.0:9325" } },
+      "probeListen is 0.0.0.0:9325, the same as peerListen",
+    ],
+    [
       "an election timeout below five heartbeats",
       { flags: { electionTimeoutMs: "100", heartbeatMs: "50" } },
       "electionTimeoutMs is 100 with heartbeatMs 50; it must be at least five heartbeats, 250",

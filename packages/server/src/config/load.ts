@@ -313,6 +313,13 @@ function checkCombinations(
       `peerListen is ${formatAddress(config.peerListen)}, the same as clientListen; give it a port of its own`,
     );
   }
+  const { probeListen } = config;
+  for (const other of ["clientListen", "peerListen"] as const) {
+    if (probeListen === undefined || !addressesConflict(probeListen, config[other])) continue;
+    problems.push(
+      `probeListen is ${formatAddress(probeListen)}, the same as ${other}; give it a port of its own`,
+    );
+  }
   if (config.electionTimeoutMs < 5 * config.heartbeatMs) {
     problems.push(
       `electionTimeoutMs is ${config.electionTimeoutMs} with heartbeatMs ${config.heartbeatMs}; ` +

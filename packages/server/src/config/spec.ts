@@ -34,13 +34,12 @@ export interface ServerConfig {
   readonly nodeId: number;
   /** Where clients connect: every API, health and metrics. */
   readonly clientListen: Address;
-  /**
-   * The URL advertised to clients. Undefined if `clientListen` has port 0, because it is then only known after
-   * listening.
-   */
+  /** The URL advertised to clients. Undefined if `clientListen` has port 0, which is known only after listening. */
   readonly clientUrl: string | undefined;
   /** Where the other nodes connect. */
   readonly peerListen: Address;
+  /** Where `/healthz` and `/readyz` are also served, apart from the clients. */
+  readonly probeListen?: Address | undefined;
   /** All members, including this node. */
   readonly peers: readonly PeerConfig[];
   /** The address that a joining node advertises to its peers. Defaults to `peerListen`. */
@@ -167,6 +166,11 @@ function derivedKey(range: NumberRange, doc: string): z.ZodType<number | undefin
 function numberMeta(range: NumberRange, fallback: string | undefined, doc: string): Meta {
   const argument = range.kind === "count" ? "<number>" : `<${range.kind}>`;
   return { argument, fallback, form: rangeText(range), doc };
+}
+
+function optionalAddressKey(doc: string): z.ZodType<Address | undefined> {
+  const parse = optional((value) => parseAddress(value, 1));
+  return key(parse, { argument: "<host:port>", fallback: undefined, form: "host:port", doc });
 }
 
 function choiceKey<T extends string>(
@@ -309,20 +313,17 @@ const shape = {
     form: "host:port",
     doc: "The listen address for connections from other nodes.",
   }),
+  probeListen: optionalAddressKey(
+    "An additional listen address that serves only /healthz and /readyz, without TLS. Probes on it do not wait behind the connections of clients.",
+  ),
   peers: key(optional(parsePeers), {
     argument: "<list>",
     fallback: undefined,
     form: "a comma-separated list of id@host:peerPort, each optionally followed by =http://host:clientPort",
     doc: "All cluster members, including this node. If omitted, the node forms a single-node cluster.",
   }),
-  peerAddress: key(
-    optional((value) => parseAddress(value, 1)),
-    {
-      argument: "<host:port>",
-      fallback: undefined,
-      form: "host:port",
-      doc: "The address that a joining node advertises to the other nodes. Defaults to the peer listen address.",
-    },
+  peerAddress: optionalAddressKey(
+    "The address that a joining node advertises to the other nodes. Defaults to the peer listen address.",
   ),
   join: key(optional(parseUrls), {
     argument: "<urls>",

@@ -50,6 +50,7 @@ import { credentialsOf, type Guard, guardPlain, guardRaw, guardUpgrade } from ".
 import type { Certificate, Listener } from "../http/listener.ts";
 import type { NodeHandler, NodeRequest } from "../http/node-types.ts";
 import { Origins } from "../http/origin.ts";
+import { ProbeListener } from "../http/probe-listener.ts";
 import { exactPath, type PlainRoute, type RawRoute, type Routes } from "../http/router.ts";
 import type { Members } from "../members/members.ts";
 import type { CallLog } from "../observe/call-log.ts";
@@ -97,6 +98,8 @@ export class ClientPort {
   readonly #stream: StreamEndpoint;
   readonly #listener: Listener;
   readonly #edges: EdgePool | undefined;
+  readonly #health: ReturnType<typeof createHealthHandlers>;
+  readonly #probes: ProbeListener | undefined;
   #streamStopped: Promise<void> | undefined;
 
   constructor(config: ServerConfig, deps: ClientPortDeps) {
@@ -105,6 +108,11 @@ export class ClientPort {
     this.#backend = new NodeBackend(config, deps);
     this.#apis = new ClientApis(this.#backend.api);
     this.#origins = new Origins(config.trustedProxies);
+    const { nodeId, probeListen } = config;
+    const { api, internalBroker } = this.#backend;
+    const health = { nodeId, identity: api.identity, ...deps.health };
+    this.#health = createHealthHandlers(health, internalBroker);
+    this.#probes = probeListen && new ProbeListener(probeListen, this.#health);
     const connectionLimit = this.#connectionLimit();
     this.#stream = this.#apis.stream(connectionLimit);
     const { listener, edges } = this.#makeListener(connectionLimit);
@@ -129,7 +137,11 @@ export class ClientPort {
 
   /** Starts listening and returns the port number. */
   async open(): Promise<number> {
-    const { port } = await this.#listener.listen();
+    await this.#probes?.listen((error) => this.#deps.onAcceptError(error));
+    const { port } = await this.#listener.listen().catch((error: unknown) => {
+      this.#probes?.close();
+      throw error;
+    });
     this.#backend.directory.start();
     return port;
   }
@@ -149,6 +161,7 @@ export class ClientPort {
     this.#backend.directory.stop();
     this.#streamStopped ??= this.#stream.stop(graceMs);
     await Promise.all([this.#listener.stop(graceMs), this.#streamStopped]);
+    this.#probes?.close();
   }
 
   async #exposeMetrics(queuesMax: number, names: readonly string[]): Promise<Buffer> {
@@ -196,7 +209,7 @@ export class ClientPort {
 
   /** Returns the listener's routes, and the handlers to which the edges pass the requests that they do not serve. */
   #routes(): { readonly routes: Routes } & ProxiedHandlers {
-    const { engine, health, settings } = this.#deps;
+    const { engine, settings } = this.#deps;
     const { access } = this.#deps.access;
     const { nodeId } = this.#config;
     const backup = createBackupHandler(engine, settings, nodeClock);
@@ -214,13 +227,8 @@ export class ClientPort {
     const stream = guardUpgrade(STREAM_PATH, identify, (caller, ...upgrade) =>
       this.#stream.upgrade(...upgrade, caller),
     );
-    const { identity } = this.#backend.api;
-    const probes = createHealthHandlers(
-      { nodeId, identity, ...health },
-      this.#backend.internalBroker,
-    );
-    const handlers = new Map<GuardedPath, PlainHandler | NodeHandler>([...probes, ...admin]);
-    const clusterz = must(new Map(probes).get("/clusterz"), "the probes include /clusterz");
+    const handlers = new Map<GuardedPath, PlainHandler | NodeHandler>([...this.#health, ...admin]);
+    const clusterz = must(this.#health.get("/clusterz"), "the health handlers include /clusterz");
     const forwarding = { relay: this.#deps.relay, self: nodeId, leader: this.#leader };
     handlers.set("/clusterz", withKeyFileReport(clusterz, this.#deps.access, forwarding));
     const nodeRoutes = [

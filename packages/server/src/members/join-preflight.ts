@@ -17,6 +17,7 @@ import { type NodeSecurity, securityOf } from "./node-security.ts";
 export async function preflight(config: ServerConfig): Promise<NodeSecurity> {
   await requireFree(config.clientListen, "--client-listen");
   await requireFree(config.peerListen, "--peer-listen");
+  if (config.probeListen !== undefined) await requireFree(config.probeListen, "--probe-listen");
   loadCertificate(config.clientTlsDirectory, false);
   const certificate = loadCertificate(config.peerTlsDirectory, true);
   const sealingKeys = readSealingKeys(config.sealingKeyFile).map(

@@ -68,8 +68,9 @@ function optionOf(field: ConfigField): Option {
   return new Option(flags, `${field.doc} (${field.variable}${fallback})`);
 }
 
-function requireLoopbackOnWindows({ clientListen, peerListen }: ServerConfig): void {
-  const exposed = [clientListen, peerListen].find(({ host }) => !isLoopback(host));
+function requireLoopbackOnWindows(config: ServerConfig): void {
+  const { clientListen, peerListen, probeListen = clientListen } = config;
+  const exposed = [clientListen, peerListen, probeListen].find(({ host }) => !isLoopback(host));
   if (process.platform !== "win32" || exposed === undefined) return;
   throw new UsageError(
     `a node on Windows is for development only, so it cannot listen on ${exposed.host}: use 127.0.0.1, or run the node in WSL or on Linux`,
