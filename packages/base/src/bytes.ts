@@ -266,7 +266,7 @@ export class ByteReader {
   /** `length` bytes, sharing memory with the input. */
   raw(length: number): Uint8Array {
     const at = this.#advance(length);
-    return at < 0 ? EMPTY : this.bytes.subarray(at, at + length);
+    return at < 0 || length === 0 ? EMPTY : this.bytes.subarray(at, at + length);
   }
 
   /** Skips `length` bytes. */

@@ -307,8 +307,10 @@ export function append(
   const entry = core.appliedIndex;
   const position = appendMessage(core, page, { entry, offset, sizeClass: sizeClassOf(length) });
   core.addedBodies.add(entry, 1);
-  if (origin !== undefined)
-    page.setOrigin(position, { source: 0, enqueuedSecond, countOnArrival: 0, ...origin });
+  if (origin !== undefined) {
+    const { queue, sequence } = origin;
+    page.setOrigin(position, { source: 0, enqueuedSecond, countOnArrival: 0, queue, sequence });
+  }
   return { page, position };
 }
 

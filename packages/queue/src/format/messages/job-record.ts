@@ -295,27 +295,36 @@ export function decodeJob(reader: ByteReader): Job {
   const tokenMin = (byte & HAS_TOKEN_MIN) === 0 ? undefined : reader.u48();
   const batchCap = (byte & HAS_BATCH_CAP) === 0 ? undefined : decodeBatchCap(reader);
   const ending = (byte & IS_DONE) === 0 ? "cancelled" : "done";
-  // These fields are read first, because V8 is slow to add the properties that follow a spread.
+  // The common record is one literal without a spread, which V8 builds much faster.
   const ttlMs = reader.u32();
   const expiresAt = reader.u48();
   const { keepResultMs, owner } = decodeResultOptions(reader);
-  const job: Job = {
+  const slot = reader.text();
+  const firstSentAt = reader.u48();
+  const dueAt = reader.u48();
+  const progress = decodeShortText(reader);
+  const attempts = decodeAttempts(reader);
+  const fanIn = reader.peek() >= PLACE ? decodeFanIn(reader) : undefined;
+  const { followUp, movedSlot, sent } = decodeLastPart(reader);
+  let job: Job = {
     priority: priority ?? "normal",
     ttlMs,
     expiresAt,
     keepResultMs,
     owner,
-    slot: reader.text(),
-    firstSentAt: reader.u48(),
-    dueAt: reader.u48(),
-    progress: decodeShortText(reader),
+    slot,
+    firstSentAt,
+    dueAt,
+    progress,
     endsAs: (byte & IS_CANCELLED) === 0 ? undefined : ending,
-    attempts: decodeAttempts(reader),
-    ...(reader.peek() >= PLACE && decodeFanIn(reader)),
-    ...decodeLastPart(reader),
-    ...(batchCap !== undefined && { batchCap }),
-    ...((byte & IS_UNIQUE) !== 0 && { isUnique: true }),
+    attempts,
+    followUp,
+    movedSlot,
+    sent,
   };
+  if (fanIn !== undefined) job = { place: fanIn.place, children: fanIn.children, ...job };
+  if (batchCap !== undefined) job = { batchCap, ...job };
+  if ((byte & IS_UNIQUE) !== 0) job = { isUnique: true, ...job };
   if (job.keepResultMs > KEEP_RESULT_MS_MAX) reader.fail();
   if (job.dueAt > CLUSTER_TIME_END + DELAY_MS_MAX) reader.fail();
   return tokenMin === undefined ? job : { tokenMin, ...job };
@@ -331,10 +340,11 @@ export function decodeBatchCap(reader: ByteReader): number {
 function decodeAttempts(reader: ByteReader): Attempt[] {
   const count = reader.u8();
   if (count > ATTEMPTS_MAX) reader.fail();
-  if (count === 0 || !reader.ok) return [];
-  return Array.from({ length: count }, () =>
-    attemptOf(reader.u32(), reader.u48(), decodeShortText(reader)),
-  );
+  const attempts: Attempt[] = [];
+  while (attempts.length < count && reader.ok)
+    attempts.push(attemptOf(reader.u32(), reader.u48(), decodeShortText(reader)));
+  // An array that has grown has spare capacity, which the memory estimate of a job does not include.
+  return count === 0 ? attempts : attempts.slice();
 }
 
 /** Builds an attempt from the fields that `encodeAttempts` has written. */

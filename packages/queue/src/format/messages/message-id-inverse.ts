@@ -7,6 +7,7 @@
  * both before and after its rounds. The known states on both sides leave one equation, `rotl(x + m, 16) + (rotl(x, 17)
  * ^ k) = c`, in which each bit of x follows from the bit below it.
  */
+import { equalBytes } from "@kqueuey/base";
 import { blockOf, type QueueId, type Sequence } from "../ids.ts";
 import { messageIdKey } from "./cluster-secret.ts";
 import { MESSAGE_ID_BYTES, writeMessageId } from "./message-id.ts";
@@ -50,7 +51,6 @@ export function sequenceOfId(
   const before = initialLanes(key);
   absorb(before, queue);
   absorb(before, Math.floor(queue / HIGH));
-  const candidate = new Uint8Array(MESSAGE_ID_BYTES);
   const { a, b, c, d } = wordsOf(id);
   const high = blockOf(end - 1);
   const lowBits = 32 - Math.clz32(end - 1 - high * HIGH);
@@ -64,11 +64,18 @@ export function sequenceOfId(
     for (const low of wordsBetween(before, after, lowBits)) {
       const sequence = high * HIGH + low;
       if (sequence === 0 || sequence >= end) continue;
-      writeMessageId(key, queue, { sequence, bytes: candidate, at: 0 });
-      if (candidate.every((byte, at) => byte === id[at])) return sequence as Sequence;
+      if (isIdOf(key, queue, sequence, id)) return sequence as Sequence;
     }
   }
   return undefined;
+}
+
+const candidate = new Uint8Array(MESSAGE_ID_BYTES);
+
+/** Whether a message has this id. The test costs a small fraction of an inversion. */
+export function isIdOf(key: Uint8Array, queue: number, sequence: number, id: Uint8Array): boolean {
+  writeMessageId(key, queue, { sequence, bytes: candidate, at: 0 });
+  return equalBytes(candidate, id);
 }
 
 function initialLanes(key: Uint8Array): Lanes {

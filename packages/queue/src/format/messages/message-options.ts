@@ -104,7 +104,6 @@ const HAS_LOOKUP_KEY = 0x80;
 
 const HAS_OWNER = 0x8000_0000;
 const OWNER_LENGTH_MAX = 128;
-const NO_RESULT = { keepResultMs: undefined };
 
 /** Appends the options of a message. */
 export function encodeOptions(writer: ByteWriter, options: MessageOptions): void {
@@ -206,18 +205,23 @@ export function decodeOptions(reader: ByteReader): MessageOptions {
   const fanIn = (priorityByte & USES_FAN_IN) === 0 ? undefined : decodeFanInOptions(reader);
   const ttlWord = (mask & HAS.ttl) === 0 ? undefined : reader.u32();
   const transitMs = ttlWord === AFTER_TRANSIT ? reader.u48() : undefined;
+  const ttlMs = transitMs === undefined ? ttlWord : reader.u32();
+  const slot = (mask & HAS.slot) === 0 ? undefined : decodeSlotName(reader);
+  const maxDelayMs = (mask & HAS.maxDelay) === 0 ? undefined : reader.u32();
+  const result = (mask & HAS.keepResult) === 0 ? undefined : decodeResultOptions(reader);
   const options: MessageOptions = {
     delayMs: (mask & HAS.delay) === 0 ? undefined : delayMs,
     retainsFromDue,
     groupKey,
     deduplicationKey,
     priority,
-    ttlMs: transitMs === undefined ? ttlWord : reader.u32(),
-    slot: (mask & HAS.slot) === 0 ? undefined : decodeSlotName(reader),
-    maxDelayMs: (mask & HAS.maxDelay) === 0 ? undefined : reader.u32(),
-    ...((mask & HAS.keepResult) === 0 ? NO_RESULT : decodeResultOptions(reader)),
+    ttlMs,
+    slot,
+    maxDelayMs,
+    keepResultMs: result?.keepResultMs,
+    owner: result?.owner,
   };
-  const { ttlMs, keepResultMs = 1 } = options;
+  const { keepResultMs = 1 } = options;
   if (delayMs > (retainsFromDue ? DUE_MS_MAX : DELAY_MS_MAX) || ttlMs === 0) reader.fail();
   const isUnique = (priorityByte & IS_UNIQUE) !== 0;
   if (isUnique && options.slot === undefined) reader.fail();
@@ -248,6 +252,7 @@ function decodeImportOptions(reader: ByteReader, flags: number): ImportOptions {
 /** Returns options that share no memory with the bytes from which they were decoded. */
 export function copyOptions(options: MessageOptions): MessageOptions {
   const { groupKey, deduplicationKey } = options;
+  if (groupKey === undefined && deduplicationKey === undefined) return options;
   return {
     ...options,
     groupKey: groupKey && Uint8Array.from(groupKey),

@@ -178,13 +178,11 @@ export function decodeReceipt(
   const sequenceNumber = sequenceOfPart(bytes, GRANT_BYTES);
   const offset = tokenOffsetOfPart(bytes, GRANT_BYTES);
   if (grant === undefined || sequenceNumber === 0 || offset >= grant.grantCount) return INVALID;
+  const { group, queueId, grantFirst, grantCount } = grant;
+  const token = fencingToken(grantFirst + offset);
   return {
     ok: true,
-    receipt: {
-      sequence: sequence(sequenceNumber),
-      token: fencingToken(grant.grantFirst + offset),
-      ...grant,
-    },
+    receipt: { group, queueId, sequence: sequence(sequenceNumber), token, grantFirst, grantCount },
   };
 }
 

@@ -399,9 +399,9 @@ function readMessage(reader: ByteReader): LocatedMessage | undefined {
     ageMs: reader.u48(),
     groupKey: (flags & GROUPED) === 0 ? undefined : readKey(reader),
     failure: reader.text(),
-    ...((flags & HAS_JOB) !== 0 && { job: decodeJob(reader) }),
-    ...((flags & RETRY) !== 0 && { isRetry: true }),
+    job: (flags & HAS_JOB) === 0 ? undefined : decodeJob(reader),
   };
+  if ((flags & RETRY) !== 0) envelope = { isRetry: true, ...envelope };
   if ((flags & HAS_NOTIFICATION) !== 0) {
     envelope = { notification: readNotification(reader, envelope.originSequence), ...envelope };
     if (envelope.notification === undefined) reader.fail();
@@ -413,7 +413,8 @@ function readMessage(reader: ByteReader): LocatedMessage | undefined {
   const publish = (flags & PUBLISHES) === 0 ? undefined : readPublishPart(reader, envelope);
   const offset = reader.position;
   walkBodyRecord(reader);
-  return { envelope, offset, length: reader.position - offset, ...(publish && { publish }) };
+  const length = reader.position - offset;
+  return publish ? { envelope, offset, length, publish } : { envelope, offset, length };
 }
 
 /** Only a follow-up message can be published, and its keys must suit the type of the topic. */

@@ -4,13 +4,16 @@
  * so the cost does not depend on the value of the queue's counter.
  */
 
-import { BLOCK, blockOf, type Sequence } from "../../format/ids.ts";
-import { sequenceOfId } from "../../format/messages/message-id-inverse.ts";
+import { sequence as asSequence, BLOCK, blockOf, type Sequence } from "../../format/ids.ts";
+import { isIdOf, sequenceOfId } from "../../format/messages/message-id-inverse.ts";
 import type { Core } from "../../state/core.ts";
 import type { QueueState } from "../../state/queue.ts";
 
 /** This many of the latest sequence numbers are recognised even if the queue has kept nothing of their messages. */
 const RECENT_SEQUENCES = 2 ** 30;
+
+/** The last result for each queue. Callers mostly ask in the order of their sends, and testing a guess is cheap. */
+const lastFound = new WeakMap<QueueState, number>();
 
 /**
  * Returns the sequence number of a message that was sent to this queue, rather than moved here. The result may also be
@@ -22,6 +25,16 @@ export function ownSequence(
   id: Uint8Array,
 ): Sequence | undefined {
   if (secret === undefined) return undefined;
+  const next = (lastFound.get(queue) ?? 0) + 1;
+  const sequence =
+    next < queue.nextSequence && isIdOf(secret, queue.id, next, id)
+      ? asSequence(next)
+      : invert(secret, queue, id);
+  if (sequence !== undefined) lastFound.set(queue, sequence);
+  return sequence;
+}
+
+function invert(secret: Uint8Array, queue: QueueState, id: Uint8Array): Sequence | undefined {
   for (const block of new Set(blocksInUse(queue))) {
     const end = Math.min(queue.nextSequence, (block + 1) * BLOCK);
     const sequence = sequenceOfId(secret, id, { queue: queue.id, end });
