@@ -147,7 +147,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 24,
-    schemas: "d527714da04ece40",
+    schemas: "8eff5eb11c152277",
     summary:
       "A retention that is off, lists of queues by retention, interruptions, " +
       "whether a subscription keeps its copies, the source in lists and cancellations of move tasks, " +
@@ -155,6 +155,6 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
       "the runs and omitted attributes of finished messages, cancelled holders, attempts before a redrive, " +
       "drained nodes and the scope of the access key in the status, " +
       "the removal of LookService, parents and children, " +
-      "whether other messages wait for the end of received ones.",
+      "whether other messages wait for the end of received ones, the request id of CompleteBatch.",
   },
 ];

@@ -192,6 +192,7 @@ deliver, child                  148    eb675f1e  11             1           [130
 deliver, parent                 158    7b755219  11             1           [140]         5
 reportChildren                  32     e33b3fae  11             1           []            3
 clearReports                    32     12e13a04  11             1           []            3
+completeBatch                   89     1108b68c  11             3           [69]          3
 `;
 
 /** The retry record of each kind of command, except for a receive, whose retry depends on its leases. */
@@ -264,6 +265,7 @@ limitMemory       80             done                yes
 holdGroups        52             done                yes
 reportChildren    126            done                yes
 clearReports      127            done                yes
+completeBatch     128            settled             yes
 `;
 
 const KINDS = new Set(Object.values(COMMAND_FORMS).map((command) => validated(command).kind));

@@ -13,6 +13,7 @@ import {
   DEFAULT_ATTRIBUTES,
   DELIVERY,
   encodeClearReports,
+  encodeCompleteBatch,
   encodeHoldGroups,
   encodeKeyedBatch,
   encodeReceive,
@@ -25,6 +26,7 @@ import {
   encodeStoreTraces,
   encodeSyncQueue,
   endFreezeCommand,
+  fencingToken,
   freezeCommand,
   keyClaimOf,
   NO_REQUEST_ID,
@@ -34,7 +36,7 @@ import {
   type SetQueueCommand,
   sequence,
 } from "../src/index.ts";
-import { encodeCommand as command, keyOf, recordOf } from "./commands.ts";
+import { encodeCommand as command, keyOf, recordOf, sum32 } from "./commands.ts";
 import {
   advancePartition,
   confirmSync,
@@ -43,7 +45,13 @@ import {
   setLayout,
   syncQueue,
 } from "./group-commands.ts";
-import { deadLettersTo, encodeJobCommand, FIFO_QUEUE, JOB_COMMANDS } from "./job-driver.ts";
+import {
+  deadLettersTo,
+  encodeJobCommand,
+  FIFO_QUEUE,
+  JOB_COMMANDS,
+  messageOf,
+} from "./job-driver.ts";
 import { adoptSchedules, dropSchedules, settleRuns, storeRuns } from "./schedule-commands.ts";
 import {
   archiveCounts,
@@ -438,6 +446,23 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
   "deliver, parent": deliverJob({ children }),
   reportChildren: encoded((writer) => encodeReportChildren(writer, reports)),
   clearReports: encoded((writer) => encodeClearReports(writer, reports)),
+  completeBatch: encoded((writer) => {
+    const lease = { sequence: sequence(1), token: fencingToken(2) };
+    const completions = [
+      { lease, result: Uint8Array.of(7), messages: [] },
+      {
+        lease,
+        result: Uint8Array.of(),
+        omissionReason: "r",
+        messages: [{ target: 2, isFifo: false, ...messageOf({}) }],
+      },
+    ];
+    encodeCompleteBatch(
+      writer,
+      { requestId: NO_REQUEST_ID, queueId: queueId(queue), completions },
+      sum32,
+    );
+  }),
 };
 
 /** Returns the cells of a table whose columns are separated by two or more spaces, without its heading. */

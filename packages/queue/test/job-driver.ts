@@ -104,7 +104,8 @@ export function deadLettersTo(
   return { deadLetter: { queueId: queueId(queue), group: groupId(group), maximumReceives } };
 }
 
-function messageOf({ group, deduplicationId, ...options }: TestJob): JobMessage {
+/** Returns a message with a small body and the given options. */
+export function messageOf({ group, deduplicationId, ...options }: TestJob): JobMessage {
   return {
     sentAtMs: wallTime(1),
     bodyMd5: new Uint8Array(16),

@@ -116,6 +116,7 @@ export class AdmissionBench {
           lastReceiveMs: () => undefined,
         },
         memory: {
+          admitsCompletions: true,
           check: () => undefined,
           refuse: () => undefined,
           onSendSettled: () => undefined,

@@ -140,8 +140,15 @@ export const STACK_BUGS: readonly StackBug[] = [
   }),
   bug("batched-completions-share-a-result", "results", {
     file: "client/src/follow-ups/completion-batcher.ts",
-    find: "this.#queue, entries),",
-    replace: "this.#queue, entries.map((each) => ({ ...each, result: entries[0].result }))),",
+    find: "this.#queue, entries, requestId),",
+    replace:
+      "this.#queue, entries.map((each) => ({ ...each, result: entries[0].result })), requestId),",
+    tuning: { features: ["history", "results"] },
+  }),
+  bug("joint-completion-shares-a-result", "results", {
+    file: "server/src/broker/follow-ups/joint-completion.ts",
+    find: "toFields(completion, lease, followUps)",
+    replace: "toFields(this.#deliveries[0].completion, lease, followUps)",
     tuning: { features: ["history", "results"] },
   }),
   bug("renewal-is-shorter-than-the-worker-assumes", "exclusive-leases", {

@@ -109,6 +109,44 @@ test.for(["handler", "batch handler"])("the results of a %s share one call", asy
   for (const { id, text } of messages) expect(await queue.result(id)).toMatchObject({ data: text });
 });
 
+test.for<[string, Script, string[]]>([
+  ["repeats the batch", { verdict: (call) => (call === 1 ? "lose" : "answer") }, []],
+  [
+    "must repeat each entry alone",
+    {
+      verdict: (call) =>
+        (["lose", new KQueueyError("BATCH_TOO_LARGE", "")] as const)[call - 1] ?? "answer",
+    },
+    BODIES.map(() => "OUTCOME_UNKNOWN"),
+  ],
+])(
+  "a worker that %s after a lost response reports no stored outputs as lost",
+  async ([, script, expected]) => {
+    const { cluster, queue, stored } = await start(script);
+    const codes: string[] = [];
+    let resolve = (): void => undefined;
+    const finished = new Promise<void>((done) => {
+      resolve = done;
+    });
+    // Only the ineffective completion of an aborted handler reaches onError.
+    queue.work(
+      async ({ text }, context) => {
+        await finished;
+        context.send("other", text);
+      },
+      {
+        handlerTimeoutMs: 50,
+        onError: (error) => void codes.push(KQueueyError.from(error).code),
+      },
+    );
+    await cluster.advance(100);
+    expect(codes.splice(0)).toEqual(BODIES.map(() => "DEADLINE_EXCEEDED"));
+    resolve();
+    await cluster.advance(1_500);
+    expect([codes, await stored()]).toEqual([expected, BODIES]);
+  },
+);
+
 test("a lone completion does not wait for others", async () => {
   const { queue, calls } = await start();
   // The clock does not advance, so any wait would never end.

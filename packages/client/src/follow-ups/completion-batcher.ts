@@ -4,6 +4,8 @@
  *
  * - Each completion has its own request id, which means the same in both calls. A completion that
  *   its batch leaves undecided is therefore repeated alone, and takes effect once even if the batch has applied it.
+ * - A batch that only ends handlers also has a request id of its own, so that the node can store it as one request. A
+ *   completion that it has stored is `gone` when it is repeated alone, which a worker treats like a tombstone's outcome.
  * - The completions of a batch have the same Raft group and the same targets. The response waits for all of them, so an
  *   unavailable partition or target would otherwise delay unrelated jobs.
  * - Completions that share a target slot or FIFO group take effect in the order of their turns.
@@ -110,7 +112,7 @@ export class CompletionBatcher {
   /** Completes a delivery. A caller with its own signal or timeout gets its own call. */
   complete(request: CompletionRequest, options: CallOptions = {}): Promise<CompletionOutcome> {
     return new Promise((resolve, reject) => {
-      const { receiptHandle, result, omissionReason, followUps, holder, turn } = request;
+      const { receiptHandle, result, omissionReason, followUps, holder, handler, turn } = request;
       const group = groupOfReceipt(receiptHandle);
       const requestId = request.requestId ?? this.nextRequestId();
       const entry = {
@@ -119,6 +121,7 @@ export class CompletionBatcher {
         omissionReason,
         followUps,
         holder,
+        handler,
         turn,
         wait: undefined,
         requestId,
@@ -194,6 +197,7 @@ export class CompletionBatcher {
 
   #sendBatch(entries: readonly Entry[], done: () => void): void {
     const batch: SentBatch = { startedMs: this.#rpc.timers.nowMs(), isUncertain: false };
+    const requestId = entries.every(({ handler }) => handler) ? this.nextRequestId() : "";
     const call: Call<readonly (string | KQueueyError)[]> = {
       method: METHOD.completeBatch,
       queue: this.#queue,
@@ -201,13 +205,18 @@ export class CompletionBatcher {
       mutates: true,
       isLongPoll: false,
       newFeature: entries.some(needsCurrentNode) ? FAN_IN_FEATURE : undefined,
-      write: (writer) => encodeCompleteBatchRequest(writer, this.#queue, entries),
+      write: (writer) => encodeCompleteBatchRequest(writer, this.#queue, entries, requestId),
       read: decodeCompleteBatchResponse,
       persists: () => entries.some(hasActiveHolder),
       attemptFailed: (error) => {
-        batch.isUncertain ||= hasUnknownOutcome(error);
+        recordFailure(error);
         done();
       },
+    };
+    const recordFailure = (error: KQueueyError): void => {
+      if (!hasUnknownOutcome(error)) return;
+      batch.isUncertain = true;
+      for (const { handler } of entries) if (handler !== undefined) handler.mayBeCompleted = true;
     };
     this.#roundTrip.measure(this.#rpc.call(call, {})).then(
       (outcomes) => {
@@ -222,6 +231,7 @@ export class CompletionBatcher {
       (thrown: unknown) => {
         done();
         const error = KQueueyError.from(thrown);
+        recordFailure(error);
         // The call has retried a transient error until its timeout. Any other error may be due to a single entry.
         for (const entry of entries) {
           if (RETRYABLE_CODES.has(error.code)) entry.reject(error);

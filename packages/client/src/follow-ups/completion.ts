@@ -44,6 +44,11 @@ export interface CompletionRequest {
   readonly turn: Turn | undefined;
   /** If set, the completion is retried until the cluster answers or this worker has ended. */
   readonly holder?: LeaseHolder | undefined;
+  /**
+   * Set for the completion that ends a worker's handler. The node may store a batch of these as one request, and the
+   * batcher sets `mayBeCompleted` if it does not learn the outcome of an attempt of that request.
+   */
+  readonly handler?: { mayBeCompleted: boolean } | undefined;
 }
 
 /** The result of a `Complete` call, as for other operations on a receipt. */

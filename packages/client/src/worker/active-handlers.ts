@@ -21,6 +21,8 @@ export class ActiveHandler implements MessageContext, JobFacts, JobHandler {
   readonly #outputs: HandlerOutputs;
   followUps: FollowUps | undefined;
   isAcknowledged = false;
+  /** Whether a batch with an unknown outcome may have stored the handler's outputs. */
+  mayBeCompleted = false;
   /** The turn of a completion that has yet to start. It must be ended if the completion never does. */
   reservedTurn: Turn | undefined;
   span: HandlerSpan | undefined;

@@ -65,6 +65,7 @@ interface RunningHandler extends JobHandler {
   /** Undefined until the handler adds a follow-up message. */
   followUps: FollowUps | undefined;
   reservedTurn: Turn | undefined;
+  mayBeCompleted: boolean;
   /** Whether the handler has returned or thrown. */
   readonly hasEnded: boolean;
   /** Why the handler was aborted, if it was. */
@@ -175,6 +176,7 @@ export class HandlerOutputs {
           receiptHandle,
           requestId: this.#deps.receipts.completions.nextRequestId(),
           holder,
+          handler,
           turn,
           result: output.result,
           omissionReason: output.omissionReason,
@@ -249,6 +251,17 @@ export function lostOutputsError({ id: messageId }: DeliveredMessage): KQueueyEr
   const text =
     "the result and follow-up messages were not stored, because the worker no longer held the message";
   return new KQueueyError("RECEIPT_STALE", text, { details: { messageId } });
+}
+
+/** Creates the error for a completion that was not effective. Its own earlier attempt may have removed the message. */
+export function ineffectiveCompletionError(
+  { message, mayBeCompleted }: RunningHandler,
+  outcome: CompletionOutcome,
+): KQueueyError {
+  if (outcome !== "gone" || !mayBeCompleted) return lostOutputsError(message);
+  const text =
+    "the message is gone, and the worker cannot tell whether its own unanswered attempt has stored the result and follow-up messages";
+  return new KQueueyError("OUTCOME_UNKNOWN", text, { details: { messageId: message.id } });
 }
 
 /** Creates the error for a handler that returned after an abort, so that its work may be unfinished. */

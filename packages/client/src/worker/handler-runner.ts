@@ -32,6 +32,7 @@ import {
   discardedOutputsError,
   type HandlerOutputs,
   hasOutputs,
+  ineffectiveCompletionError,
   lostOutputsError,
   type SlotControl,
   unfinishedError,
@@ -231,9 +232,11 @@ export class HandlerRunner {
       (outcome) => {
         this.unconfirmedCompletions -= 1;
         if (abortCause !== "timeout") this.completed += 1;
-        if (outcome !== "effective") running.span?.fail(lostOutputsError(message));
-        if (outcome !== "effective" && abortCause !== undefined)
-          this.#deps.reportDiscarded(lostOutputsError(message), message);
+        if (outcome !== "effective") {
+          const error = ineffectiveCompletionError(running, outcome);
+          running.span?.fail(error);
+          if (abortCause !== undefined) this.#deps.reportDiscarded(error, message);
+        }
         this.#deps.settlements.completed(message, outcome, abortCause === undefined);
         this.#deps.ended(running);
       },

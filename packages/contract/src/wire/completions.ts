@@ -35,6 +35,7 @@ export function encodeCompleteBatchRequest(
   writer: WireWriter,
   queue: string,
   completions: readonly HotCompletion[],
+  requestId = "",
 ): void {
   writer.textFieldUnlessEmpty(1, queue);
   for (const completion of completions) {
@@ -45,6 +46,7 @@ export function encodeCompleteBatchRequest(
     encodeCompletion(writer, completion);
     writer.end(mark);
   }
+  writer.textFieldUnlessEmpty(15, requestId);
 }
 
 /** Reads the outcome of a CompleteResponse from `start` on. Throws MALFORMED_REQUEST. */

@@ -16,6 +16,7 @@ const SCOPES: Readonly<Partial<Record<CommandKind, LaneScope>>> = {
   fail: "dead-letters",
   undelivered: "dead-letters",
   complete: "in-transit",
+  completeBatch: "in-transit",
   changeMessage: "in-transit",
   cancelMove: "outbox",
 };

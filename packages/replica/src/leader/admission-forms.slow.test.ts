@@ -176,6 +176,7 @@ deliver, child                  10       STORAGE_FULL     direct
 deliver, parent                 10       STORAGE_FULL     direct
 reportChildren                  10       admitted         direct
 clearReports                    10       admitted         direct
+completeBatch                   10       wrong-state      direct
 `;
 
 const LEVELS = Array.from({ length: LEVEL_MAX }, (_, index) => index + 1);

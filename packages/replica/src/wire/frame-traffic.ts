@@ -1,6 +1,6 @@
 /** Reads from an outgoing frame what the link scheduler needs to know about it. */
 import { ByteReader } from "@kqueuey/base";
-import { commandSpec, storesBodies, validateCommand } from "@kqueuey/queue";
+import { commandSpec, isCompletion, storesBodies, validateCommand } from "@kqueuey/queue";
 import { isCallFrame, isRaftFrame, isReplyFrame } from "./frame.ts";
 import { lastIndexOfAppend } from "./raft-message.ts";
 import { decodeRequest } from "./request.ts";
@@ -27,7 +27,7 @@ export function orderKeyOf(command: Uint8Array): string | undefined {
   if (!valid.ok) return undefined;
   if (valid.kind !== "deliver" && !storesBodies(commandSpec(command), command)) return undefined;
   // A completion ends a lease, so it does not wait behind the sends to its queue.
-  return `${valid.kind === "complete" ? "complete" : "send"} ${valid.queueId}`;
+  return `${isCompletion(command) ? "complete" : "send"} ${valid.queueId}`;
 }
 
 /** Returns the order key of the command that the chunks from `controlFrame` forward, if there is one. */

@@ -194,7 +194,10 @@ export interface JobApi extends ExportApi {
   ): Promise<ChangeOutcome>;
   /** Acknowledges one delivery, stores its result and sends the follow-up messages in one step. */
   complete(context: CallContext, queue: string, completion: Completion): Promise<Completed>;
-  /** Completes many deliveries independently of each other, and returns their results in order. */
+  /**
+   * Completes many deliveries independently of each other, and returns their results in order. If the context has a
+   * request id, they may be stored as one request. Their results then have no message ids.
+   */
   completeBatch(
     context: CallContext,
     queue: string,

@@ -423,13 +423,34 @@ const WORKFLOW_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/follow-ups/complete.ts",
-        find: '    finishJob(core, call, "gone");',
-        replace: `    for (const message of route(core, queue, completion.messages)) storeLocally(core, queue, message);
-    finishJob(core, call, "gone");`,
+        find: ' || isDropped) return "gone";',
+        replace: ` || isDropped) {
+    for (const each of route(core, queue, completion.messages)) if (each.local) storeLocally(core, queue, each);
+    return "gone";
+  }`,
       },
     ],
     caughtBy: ["follow-ups"],
     plan: tuned({ ...FOLLOWED, rates: { late: 3_000 } }),
+    seedsMax: 3,
+  },
+  {
+    name: "joint-completion-shares-follow-ups",
+    promise: "each delivery of a joint completion sends its own follow-up messages, exactly once",
+    patches: [
+      {
+        file: "queue/src/apply/follow-ups/complete.ts",
+        find: "settledAs(completeDelivery(core, queue, completion))",
+        replace:
+          "settledAs(completeDelivery(core, queue, { ...completion, messages: readCompleteBatch(call.reader())[0].messages }))",
+      },
+    ],
+    caughtBy: ["follow-ups"],
+    plan: tuned({
+      ...FOLLOWED,
+      jobRates: { followUp: 3_000, jointCompletion: 10_000 },
+      load: { workers: 1, receiveMax: 8 },
+    }),
     seedsMax: 3,
   },
   {

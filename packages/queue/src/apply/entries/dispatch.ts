@@ -22,7 +22,7 @@ import { applyRecoverGroup } from "../cluster/recover-group.ts";
 import { applyClaimKey } from "../dedup/claim-key.ts";
 import { applyClearReports } from "../fan-in/children.ts";
 import { applyReportChildren } from "../fan-in/report-children.ts";
-import { applyComplete } from "../follow-ups/complete.ts";
+import { applyComplete, applyCompleteBatch } from "../follow-ups/complete.ts";
 import { applyStoreExcerpts } from "../history/recording.ts";
 import { applyTombstoneEarlier } from "../leases/earlier-receipts.ts";
 import { applySettle } from "../leases/settle.ts";
@@ -102,6 +102,7 @@ const APPLY: Readonly<Record<CommandKind, Apply>> = {
   extendJobs: applyExtendJobs,
   releaseJobs: applyReleaseJobs,
   complete: applyComplete,
+  completeBatch: applyCompleteBatch,
   changeMessage: applyChangeMessage,
   removeMessages: applyRemoveMessages,
   claimKey: applyClaimKey,

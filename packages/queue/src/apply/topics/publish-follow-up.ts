@@ -4,9 +4,7 @@
  *
  * The message was confirmed with its acknowledgement, so a topic that refuses it leaves it waiting in its source.
  */
-import { ByteReader } from "@kqueuey/base";
-import { fieldsOffset } from "../../format/commands/command.ts";
-import { readComplete } from "../../format/commands/job-commands.ts";
+import { completionsOf } from "../../format/commands/job-commands.ts";
 import { DELIVERY, type LocatedMessage } from "../../format/transfers/transfer-commands.ts";
 import type { Core } from "../../state/core.ts";
 import type { QueueState } from "../../state/queue.ts";
@@ -38,8 +36,8 @@ export function publishFollowUp(
   return DELIVERY.stored;
 }
 
-/** Returns the queues and topics to which a validated `complete` sends messages. */
+/** Returns the queues and topics to which a validated `complete` or `completeBatch` sends messages. */
 export function followUpTargets(complete: Uint8Array): ReadonlySet<number> {
-  const { messages } = readComplete(new ByteReader(complete, fieldsOffset(complete, 0)));
+  const messages = completionsOf(complete).flatMap((completion) => completion.messages);
   return new Set(messages.map(({ target }) => target));
 }

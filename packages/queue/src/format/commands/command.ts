@@ -93,6 +93,7 @@ export const COMMAND = {
   publishKeyed: 125,
   reportChildren: 126,
   clearReports: 127,
+  completeBatch: 128,
 } as const;
 
 /** The name of a command. */

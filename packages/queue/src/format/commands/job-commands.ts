@@ -11,6 +11,7 @@
  *                             with `OMITS_RESULT` added to the count, which needs level 9: text omission reason
  *                             for each message: u48 target queue · u8 is FIFO · options · body record
  *                             for each predecessor, which needs level 9: 16 bytes request id
+ *     completeBatch           needs level 10: u16 count · for each delivery: a `complete`'s fields without predecessors
  *     changeMessage           u8 action · u32 delay · u8 selector · (u48 sequence | text slot)
  *                             with the selector "origin", which needs level 6: u48 queue · u48 sequence
  *                             with `RETAINS_FROM_DUE` added to the action, which needs level 6, the delay is a u48
@@ -18,11 +19,12 @@
  *                             and so is `ACCEPTS_INCOMPLETE`, which needs level 10
  */
 
-import type { ByteReader, ByteWriter, Crc32 } from "@kqueuey/base";
+import { ByteReader, type ByteWriter, type Crc32 } from "@kqueuey/base";
 import { KEY_BYTES } from "../keys.ts";
 import {
   COMMAND_OPERATIONS_MAX,
   DUE_MS_MAX,
+  ENTRY_OPERATIONS_MAX,
   FOLLOW_UPS_MAX,
   GROUP_HOLD_MS_MAX,
   LEASE_MS_MAX,
@@ -43,6 +45,7 @@ import { decodeFlag } from "../queues/job-attributes.ts";
 import {
   COMMAND,
   DEAD_LETTER_NOW,
+  fieldsOffset,
   type LeaseFlag,
   type LeaseReference,
   type QueueCommand,
@@ -121,13 +124,17 @@ export interface FollowUpTarget {
 }
 
 /** Acknowledges one lease, stores the result and sends up to 100 messages, or does none of these. */
-export interface CompleteCommand extends QueueCommand {
+export interface CompletionFields {
   readonly lease: LeaseReference;
   /** At most 65,536 bytes. */
   readonly result: Uint8Array;
   /** Why `result` is empty, in at most 256 bytes of UTF-8. A reason that is not empty needs feature level 9. */
   readonly omissionReason?: string | undefined;
   readonly messages: readonly (JobMessage & FollowUpTarget)[];
+}
+
+/** Completes one delivery. */
+export interface CompleteCommand extends QueueCommand, CompletionFields {
   /** The 16-byte request ids of up to 100 commands that must have been applied. They need feature level 9. */
   readonly predecessors?: readonly Uint8Array[] | undefined;
 }
@@ -135,7 +142,7 @@ export interface CompleteCommand extends QueueCommand {
 /** The flag for `omissionReason` in the count of follow-up messages. */
 const OMITS_RESULT = 128;
 
-/** The decoded fields of a `complete`. */
+/** The decoded completion of one delivery. */
 export interface Completion {
   readonly sequence: number;
   readonly token: number;
@@ -143,7 +150,6 @@ export interface Completion {
   /** Empty unless the result was omitted. */
   readonly omissionReason: string;
   readonly messages: readonly (LocatedJob & FollowUpTarget)[];
-  readonly predecessors: readonly Uint8Array[];
 }
 
 /** The order must not change, because the index is persisted. */
@@ -285,25 +291,80 @@ export function readReleaseJobs(reader: ByteReader): JobRelease[] {
 /** Appends a `complete`. */
 export function encodeComplete(writer: ByteWriter, command: CompleteCommand, crc32: Crc32): void {
   const start = begin(writer, COMMAND.complete, command.requestId, command.queueId);
-  writer.u48(command.lease.sequence);
-  writer.u48(command.lease.token);
-  writer.blob(command.result);
-  const { omissionReason = "" } = command;
-  writer.u8(command.messages.length + (omissionReason === "" ? 0 : OMITS_RESULT));
+  writeCompletion(writer, command, crc32);
+  for (const hash of command.predecessors ?? []) writeKey(writer, hash);
+  end(writer, start);
+}
+
+/**
+ * Appends a `completeBatch`, which completes 1 to 1,000 deliveries independently of each other. Its outcome has a
+ * `SETTLED` result for each, where `notInFlight` stands for any rejection, and has no ids of follow-up messages.
+ */
+export function encodeCompleteBatch(
+  writer: ByteWriter,
+  command: QueueCommand & { readonly completions: readonly CompletionFields[] },
+  crc32: Crc32,
+): void {
+  const start = begin(writer, COMMAND.completeBatch, command.requestId, command.queueId);
+  writer.u16(command.completions.length);
+  for (const completion of command.completions) writeCompletion(writer, completion, crc32);
+  end(writer, start);
+}
+
+function writeCompletion(writer: ByteWriter, fields: CompletionFields, crc32: Crc32): void {
+  const { lease, result, omissionReason = "", messages } = fields;
+  writer.u48(lease.sequence);
+  writer.u48(lease.token);
+  writer.blob(result);
+  writer.u8(messages.length + (omissionReason === "" ? 0 : OMITS_RESULT));
   if (omissionReason !== "") writer.text(omissionReason);
-  for (const message of command.messages) {
+  for (const message of messages) {
     writer.u48(message.target);
     writer.u8(Number(message.isFifo));
     encodeOptions(writer, message);
     encodeBodyRecord(writer, message, crc32);
   }
-  for (const hash of command.predecessors ?? []) writeKey(writer, hash);
-  end(writer, start);
 }
 
-/** Reads the fields of a `complete`. The result shares memory with the reader. */
-export function readComplete(reader: ByteReader): Completion {
-  const [sequence, token] = [reader.u48(), reader.u48()];
+/** Reads the predecessors of a `complete`, which follow its completion. */
+export function readPredecessors(reader: ByteReader): Uint8Array[] {
+  const predecessors: Uint8Array[] = [];
+  while (reader.remaining > 0 && reader.ok && predecessors.length < FOLLOW_UPS_MAX)
+    predecessors.push(reader.raw(KEY_BYTES));
+  return predecessors;
+}
+
+/** Reads the fields of a `completeBatch`. */
+export function readCompleteBatch(reader: ByteReader): Completion[] {
+  const completions = readEach(reader, () => readCompletion(reader));
+  if (operationsOfCompletions(completions) > ENTRY_OPERATIONS_MAX) reader.fail();
+  return completions;
+}
+
+/** Counts one operation for each delivery, and one for each follow-up message. */
+export function operationsOfCompletions(
+  completions: readonly { readonly messages: readonly unknown[] }[],
+): number {
+  let operations = completions.length;
+  for (const { messages } of completions) operations += messages.length;
+  return operations;
+}
+
+/** Whether a command is a `complete` or a `completeBatch`. */
+export function isCompletion(command: Uint8Array): boolean {
+  return command[0] === COMMAND.complete || command[0] === COMMAND.completeBatch;
+}
+
+/** Returns the completions of a valid `complete` or `completeBatch`. */
+export function completionsOf(command: Uint8Array): Completion[] {
+  const reader = new ByteReader(command, fieldsOffset(command));
+  return command[0] === COMMAND.complete ? [readCompletion(reader)] : readCompleteBatch(reader);
+}
+
+/** Reads the completion of one delivery. Its result shares memory with the reader. */
+export function readCompletion(reader: ByteReader): Completion {
+  const sequence = reader.u48();
+  const token = reader.u48();
   const result = reader.blob();
   const byte = reader.u8();
   const count = byte % OMITS_RESULT;
@@ -322,10 +383,7 @@ export function readComplete(reader: ByteReader): Completion {
       reader.fail();
     messages.push({ target, isFifo, options, offset, length });
   }
-  const predecessors: Uint8Array[] = [];
-  while (reader.remaining > 0 && reader.ok && predecessors.length < FOLLOW_UPS_MAX)
-    predecessors.push(reader.raw(KEY_BYTES));
-  return { sequence, token, result, omissionReason, messages, predecessors };
+  return { sequence, token, result, omissionReason, messages };
 }
 
 /** Appends a `changeMessage`. */

@@ -1,7 +1,7 @@
 /** Describes where each command that stores messages has their body records. */
 
 import type { ByteReader } from "@kqueuey/base";
-import { readComplete, readSendJobs } from "../commands/job-commands.ts";
+import { readCompleteBatch, readCompletion, readSendJobs } from "../commands/job-commands.ts";
 import { walkSendBatch } from "../commands/stored-batch.ts";
 import { KEY_BYTES } from "../keys.ts";
 import { walkBodyRecord } from "../messages/body-record.ts";
@@ -66,7 +66,18 @@ export const PUBLISHED_BODIES: CommandBodies = {
 /** The bodies of the follow-up messages of a `complete`. */
 export const FOLLOW_UP_BODIES: CommandBodies = {
   areOptional: true,
-  locate: (reader) => readComplete(reader).messages.map(({ offset }) => offset),
+  locate: (reader) => readCompletion(reader).messages.map(({ offset }) => offset),
+};
+
+/** The bodies of the follow-up messages of a `completeBatch`. */
+export const BATCHED_FOLLOW_UP_BODIES: CommandBodies = {
+  areOptional: true,
+  locate: (reader) => {
+    const offsets: number[] = [];
+    for (const { messages } of readCompleteBatch(reader))
+      for (const { offset } of messages) offsets.push(offset);
+    return offsets;
+  },
 };
 
 /** The body of a `fireSchedule` that sends a message. */

@@ -11,8 +11,9 @@ import {
   KEEP_DEADLINE_STOPPING,
   type LocatedJob,
   readChangeMessage,
-  readComplete,
+  readCompletion,
   readExtendJobs,
+  readPredecessors,
   readReleaseJobs,
   readSendJobs,
 } from "../commands/job-commands.ts";
@@ -157,9 +158,10 @@ export function sendJobsVersion(command: Uint8Array, fields: number): number {
  * With predecessors or an omission reason, it needs version 10, and with the options of fan-in version 11.
  */
 export function completeVersion(command: Uint8Array, fields: number): number {
-  const { messages, predecessors, omissionReason } = readComplete(new ByteReader(command, fields));
+  const reader = new ByteReader(command, fields);
+  const { messages, omissionReason } = readCompletion(reader);
   if (messages.some(({ options }) => usesFanIn(options))) return 11;
-  if (predecessors.length > 0 || omissionReason !== "") return 10;
+  if (readPredecessors(reader).length > 0 || omissionReason !== "") return 10;
   if (messages.some(({ options }) => options.isUnique)) return 9;
   return messages.some((each) => isRetainedFromDue(each) || isKeyedFollowUp(each)) ? 7 : 6;
 }

@@ -1,9 +1,12 @@
 /** The part of the command table for the commands that send, lease, change and record messages. */
 
 import {
+  operationsOfCompletions,
   readChangeMessage,
-  readComplete,
+  readCompleteBatch,
+  readCompletion,
   readExtendJobs,
+  readPredecessors,
   readReleaseJobs,
   readSendJobs,
 } from "../commands/job-commands.ts";
@@ -18,6 +21,7 @@ import { readHoldGroups } from "../limits/hold-groups-command.ts";
 import { readLimitMemory } from "../limits/limit-memory-command.ts";
 import {
   BATCH_BODIES,
+  BATCHED_FOLLOW_UP_BODIES,
   FIFO_BODIES,
   FOLLOW_UP_BODIES,
   GROUPED_BODIES,
@@ -66,6 +70,7 @@ export const MESSAGE_ROWS: CommandRows<
   | "extendJobs"
   | "releaseJobs"
   | "complete"
+  | "completeBatch"
   | "changeMessage"
   | "removeMessages"
   | "claimKey"
@@ -229,10 +234,21 @@ export const MESSAGE_ROWS: CommandRows<
   complete: {
     version: completeVersion,
     target: "queue",
-    walk: (reader) => 1 + readComplete(reader).messages.length,
+    walk: (reader) => {
+      const { messages } = readCompletion(reader);
+      readPredecessors(reader);
+      return 1 + messages.length;
+    },
     bodies: FOLLOW_UP_BODIES,
     replay: "job",
     raisesLevel: firstLevelWith("hasJobRecords"),
+  },
+  completeBatch: {
+    version: 11,
+    target: "queue",
+    walk: (reader) => operationsOfCompletions(readCompleteBatch(reader)),
+    bodies: BATCHED_FOLLOW_UP_BODIES,
+    replay: "settled",
   },
   changeMessage: {
     version: changeMessageVersion,

@@ -1,5 +1,5 @@
 /** Counts the copies and follow-up messages in an unapplied command, so that a leader can prepare their next step. */
-import { readComplete } from "../commands/job-commands.ts";
+import { completionsOf } from "../commands/job-commands.ts";
 import { partsOf } from "../commands/keyed-batch.ts";
 import { storedCopyOptions } from "../messages/body-record.ts";
 import { fieldsOf } from "../routing/addressing.ts";
@@ -43,11 +43,12 @@ export function countFollowUpCopies(
   return topics;
 }
 
-/** Returns the number of follow-up messages that a valid `complete` has for each target, without the keyed ones. */
+/** Returns the number of follow-up messages that valid completions have for each target, without the keyed ones. */
 export function countShippableFollowUps(complete: Uint8Array): Map<number, number> {
   const counts = new Map<number, number>();
-  for (const message of readComplete(fieldsOf(complete)).messages)
-    if (!isKeyedFollowUp(message)) increment(counts, message.target);
+  for (const { messages } of completionsOf(complete))
+    for (const message of messages)
+      if (!isKeyedFollowUp(message)) increment(counts, message.target);
   return counts;
 }
 

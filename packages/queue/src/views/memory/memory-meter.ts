@@ -8,7 +8,7 @@
 
 import { ByteReader } from "@kqueuey/base";
 import { type CommandKind, fieldsOffset } from "../../format/commands/command.ts";
-import { readComplete } from "../../format/commands/job-commands.ts";
+import { readCompletion } from "../../format/commands/job-commands.ts";
 import { queueId as asQueueId, type QueueId } from "../../format/ids.ts";
 import { isTopicName } from "../../format/queues/topic-names.ts";
 import type { Core } from "../../state/core.ts";
@@ -73,7 +73,7 @@ export class MemoryMeter {
 
   /** Returns the target of each follow-up message of a validated `complete`. */
   targetsOfCompletion(command: Uint8Array): QueueId[] {
-    const { messages } = readComplete(new ByteReader(command, fieldsOffset(command)));
+    const { messages } = readCompletion(new ByteReader(command, fieldsOffset(command)));
     return messages.map(({ target }) => asQueueId(target));
   }
 

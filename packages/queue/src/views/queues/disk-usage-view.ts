@@ -5,7 +5,7 @@
 
 import { ByteReader, encodeUtf8 } from "@kqueuey/base";
 import { fieldsOffset } from "../../format/commands/command.ts";
-import { readComplete } from "../../format/commands/job-commands.ts";
+import { readCompletion } from "../../format/commands/job-commands.ts";
 import { partsOf } from "../../format/commands/keyed-batch.ts";
 import {
   type FencingToken,
@@ -57,7 +57,7 @@ export class DiskUsageView {
 
   /** Measures a validated `complete` for a queue or partition. */
   measureCompletion(id: number, command: Uint8Array): CompletionSize {
-    const { sequence, token, result, omissionReason, messages } = readComplete(fieldsOf(command));
+    const { sequence, token, result, omissionReason, messages } = readCompletion(fieldsOf(command));
     const queue = this.#core.queues.get(id);
     const found = queue && locate(queue, sequence);
     const targets = new Map<number, number>();

@@ -111,8 +111,8 @@ export const JOB_HANDLERS: Handlers<keyof typeof JobService.method> = {
     const { outcome, messageIds } = await broker.complete(context, queue, fromCompletion(request));
     return { outcome, messageIds: [...messageIds] };
   },
-  async completeBatch(broker, caller, { queue, entries }) {
-    const context = contextFor(caller, queue, "");
+  async completeBatch(broker, caller, { queue, entries, requestId }) {
+    const context = contextFor(caller, queue, requestId);
     checkRange("the number of entries", entries.length, RELAXED_LIMITS.batchEntries);
     const results = await completeAccepted(
       entries,

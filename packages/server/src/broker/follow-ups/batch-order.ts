@@ -25,7 +25,7 @@ export class OrderedEntry {
   readonly predecessors: OrderedEntry[] = [];
   /** Set once the entry's command has been submitted. */
   proposal: { readonly group: GroupId; readonly hash: Uint8Array } | undefined;
-  /** It must be set before the next entry is added. */
+  /** It must be set before the next entry is submitted. */
   result: Promise<CompletionResult> | undefined;
   #blocksSuccessors: Promise<boolean> | undefined;
 

@@ -1,6 +1,6 @@
 /** Tests batches of completions, and the lookup of their targets under a read lease on the catalogue. */
 import { must, nodeId } from "@kqueuey/base";
-import { COMMAND, LEVEL_MAX, LEVEL_MIN } from "@kqueuey/queue";
+import { COMMAND, isCompletion, LEVEL_MAX, LEVEL_MIN } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { expect, test, vi } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
@@ -32,6 +32,13 @@ class Bench extends JobBench {
 
   completeAll(entries: readonly CompletionEntry[], node?: MemoryNode) {
     return this.run((broker) => broker.completeBatch(context(), "q", entries), node);
+  }
+
+  /** Completes the entries in a call that has a request id, and returns their outcomes. */
+  async completeJointly(entries: readonly CompletionEntry[], node?: MemoryNode): Promise<string[]> {
+    return outcomesOf(
+      await this.run((broker) => broker.completeBatch(context("batch"), "q", entries), node),
+    );
   }
 
   remove({ isTopic, queue }: FollowUpMessage, node: MemoryNode): Promise<void> {
@@ -83,6 +90,76 @@ test.each([
     expect(await bench.texts("next")).toEqual(["follow-up", "follow-up"]);
   },
 );
+
+/** Records the kinds of the commands that a node submits. `refuses` selects those that the leader has no room for. */
+function watchCommands(
+  node: MemoryNode,
+  refuses: (count: number) => boolean = () => false,
+): number[] {
+  const kinds: number[] = [];
+  intercept(node, (_group, request) => {
+    if (request.kind !== "command" || !isCompletion(request.command)) return undefined;
+    return refuses(kinds.push(request.command[0] ?? 0))
+      ? { kind: "outcome", outcome: { kind: "rejected", reason: "wrong-state" } }
+      : undefined;
+  });
+  return kinds;
+}
+
+test.each([
+  [LEVEL_MIN, [COMMAND.complete, COMMAND.complete]],
+  [LEVEL_MAX, [COMMAND.completeBatch]],
+])(
+  "at level %i, a batch with a request id has the commands %j, and its retry stores nothing twice",
+  async (pinnedLevel, commands) => {
+    const bench = await new Bench({ pinnedLevel }).setUp();
+    const entries = await bench.entriesFor([TO_QUEUE, { ...TO_QUEUE, queue: "missing" }, TO_TOPIC]);
+    const expected = ["effective", "QUEUE_NOT_FOUND", "effective"];
+    const { follower } = bench.cluster;
+    const kinds = watchCommands(follower);
+    expect(await bench.completeJointly(entries, follower)).toEqual(expected);
+    expect(kinds).toEqual(commands);
+    await bench.run((broker) => broker.deleteTopic(context(), "next"));
+    bench.failOver("q");
+    expect(await bench.completeJointly(entries)).toEqual(expected);
+    await bench.completeAll(entries);
+    expect(await bench.texts("next")).toEqual(["follow-up"]);
+  },
+);
+
+test.each([1, 2])(
+  "a batch is effective in both attempts if the leader refuses the joint command of attempt %i",
+  async (refused) => {
+    const bench = await new Bench().setUp();
+    const entries = await bench.entriesFor([TO_QUEUE, TO_QUEUE]);
+    const { leader } = bench.cluster;
+    const kinds = watchCommands(leader, (count) => count === refused);
+    expect(await bench.completeJointly(entries, leader)).toEqual(["effective", "effective"]);
+    expect(await bench.completeJointly(entries, leader)).toEqual(["effective", "effective"]);
+    expect(kinds).toContain(COMMAND.complete);
+    expect(await bench.texts("next")).toEqual(["follow-up", "follow-up"]);
+  },
+);
+
+test("an entry that was completed alone is still effective in a joint batch", async () => {
+  const bench = await new Bench().setUp();
+  const entries = await bench.entriesFor([TO_QUEUE, TO_QUEUE]);
+  await bench.completeAll(entries.slice(1));
+  expect(await bench.completeJointly(entries)).toEqual(["effective", "effective"]);
+  expect(await bench.texts("next")).toEqual(["follow-up", "follow-up"]);
+});
+
+test("a batch with a follow-up message for a slot keeps one command for each entry", async () => {
+  const bench = await new Bench().setUp();
+  const toSlot = { queue: "next", message: { job: { slot: "s" }, ...message("slotted") } };
+  const entries = await bench.entriesFor([TO_QUEUE, toSlot]);
+  const kinds = watchCommands(bench.cluster.leader);
+  expect(await bench.completeJointly(entries, bench.cluster.leader)).toEqual([
+    "effective",
+    "effective",
+  ]);
+  expect(kinds).toEqual([COMMAND.complete, COMMAND.complete]);
+});
 
 test("a batch is one log entry, and only the first batch asks group 0, once for each target", async () => {
   const bench = await new Bench().setUp();

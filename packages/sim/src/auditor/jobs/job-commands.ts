@@ -115,6 +115,7 @@ export type JobCommand =
       readonly messages: readonly { readonly sequence: number; readonly id: string }[];
     }
   | Completion
+  | { readonly step: "completeBatch"; readonly completions: readonly Completion[] }
   | MessageChange
   | { readonly step: "storeRuns"; readonly offers: readonly RunOffer[] };
 
@@ -167,16 +168,11 @@ export function readJobCommand(
       return { step: "extendJobs", leases: readLeases(reader, false) };
     case 40:
       return { step: "releaseJobs", leases: readLeases(reader, true) };
-    case 41: {
-      const [sequence, token] = [reader.u48(), reader.u48()];
-      const result = decodeUtf8(reader.blob()) ?? "";
-      const messages = Array.from({ length: reader.u8() }, () => {
-        const target = reader.u48();
-        // Skip the type of the target, which the workload always states correctly.
-        reader.skip(1);
-        return { target, ...readSend() };
-      });
-      return { step: "complete", sequence, token, result, messages };
+    case 41:
+      return readCompletion(reader, readSend);
+    case 128: {
+      const read = (): Completion => readCompletion(reader, readSend);
+      return { step: "completeBatch", completions: Array.from({ length: reader.u16() }, read) };
     }
     case 42: {
       const byte = reader.u8();
@@ -222,6 +218,18 @@ export function readJobCommand(
     default:
       return undefined;
   }
+}
+
+function readCompletion(reader: ByteReader, readSend: () => JobSend): Completion {
+  const [sequence, token] = [reader.u48(), reader.u48()];
+  const result = decodeUtf8(reader.blob()) ?? "";
+  const messages = Array.from({ length: reader.u8() }, () => {
+    const target = reader.u48();
+    // Skip the type of the target, which the workload always states correctly.
+    reader.skip(1);
+    return { target, ...readSend() };
+  });
+  return { step: "complete", sequence, token, result, messages };
 }
 
 function readRemoveMessages(reader: ByteReader): JobCommand {

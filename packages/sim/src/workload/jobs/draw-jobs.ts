@@ -82,6 +82,7 @@ function drawJobWorkload(random: Prng, { partitions }: WorkloadPlan, unique: num
         owned: random.pick([5_000, 10_000]),
         slowDelete: 1_500,
         revive: 1_000,
+        jointCompletion: 2_500,
       },
     },
     managedQueues: 6_500,

@@ -50,6 +50,8 @@ export interface JobRates {
   readonly slowDelete?: number;
   /** A worker lets its lease expire, and then extends it twice, as an SQS consumer can. The default is 0. */
   readonly revive?: number;
+  /** A worker completes the messages of a receive with one command. The default is 0. */
+  readonly jointCompletion?: number;
 }
 
 /** The clients that use job control. Their senders and workers take the place of the ordinary ones. */

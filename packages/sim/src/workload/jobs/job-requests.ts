@@ -3,9 +3,11 @@
 import type { ByteWriter } from "@kqueuey/base";
 import { encodeUtf8 } from "@kqueuey/base";
 import {
+  type CompletionFields,
   DEAD_LETTER_NOW,
   encodeChangeMessage,
   encodeComplete,
+  encodeCompleteBatch,
   encodeExtendJobs,
   encodeReleaseJobs,
   encodeSendJobs,
@@ -53,6 +55,17 @@ export interface Release {
   readonly isInterrupted?: boolean;
   readonly holdGroupMs: number;
   readonly failure: string;
+}
+
+/** What a worker stores together with an acknowledgement. */
+interface Outputs {
+  readonly result: string;
+  readonly followUps: readonly NewJob[];
+}
+
+/** A message that a worker has processed, and its outputs. */
+export interface FinishedJob extends Outputs {
+  readonly receipt: HeldReceipt;
 }
 
 /** Converts a plan's settings into attributes. Feature level 5 has no history. */
@@ -161,10 +174,31 @@ export function releaseJobRequest(
 /** Builds an acknowledgement with a result and follow-up messages. */
 export function completeRequest(
   receipt: HeldReceipt,
-  { result, followUps }: { readonly result: string; readonly followUps: readonly NewJob[] },
+  outputs: Outputs,
   id: NamedRequestId,
 ): Request {
-  const fields = {
+  return jobRequest("complete", receipt.queue, id, (writer, target) =>
+    encodeComplete(writer, { ...target, ...fieldsOf(receipt, outputs) }, crc32),
+  );
+}
+
+/** Builds one command that completes several messages of a queue or partition. */
+export function completeBatchRequest(
+  queue: KnownQueue,
+  jobs: readonly FinishedJob[],
+  id: NamedRequestId,
+): Request {
+  return jobRequest("complete batch", queue, id, (writer, target) =>
+    encodeCompleteBatch(
+      writer,
+      { ...target, completions: jobs.map((job) => fieldsOf(job.receipt, job)) },
+      crc32,
+    ),
+  );
+}
+
+function fieldsOf(receipt: HeldReceipt, { result, followUps }: Outputs): CompletionFields {
+  return {
     lease: { sequence: sequence(receipt.sequence), token: fencingToken(receipt.token) },
     result: encodeUtf8(result),
     messages: followUps.map((job) => ({
@@ -173,9 +207,6 @@ export function completeRequest(
       ...messageOf(job),
     })),
   };
-  return jobRequest("complete", receipt.queue, id, (writer, target) =>
-    encodeComplete(writer, { ...target, ...fields }, crc32),
-  );
 }
 
 /** Builds the cancellation, rescheduling or retry of the message with a sequence number or a slot. */

@@ -15,7 +15,9 @@ import { receiptsOf } from "../worker.ts";
 import { DELAYS_MS, GROUP_MARK, type JobMaker } from "./job-maker.ts";
 import { FIRST_GROUP } from "./job-plan.ts";
 import {
+  completeBatchRequest,
   completeRequest,
+  type FinishedJob,
   type NewJob,
   progressRequest,
   releaseJobRequest,
@@ -59,7 +61,10 @@ export class JobWorker {
       this.#client,
       receiveRequest(queue, { ...name, ...claims, ...options }, ids.next()),
       (result) => {
-        for (const held of receiptsOf(queue, result)) {
+        const receipts = receiptsOf(queue, result);
+        const isJoint = receipts.length > 0 && this.#completesJointly();
+        if (isJoint) this.#workJointly(receipts);
+        for (const held of isJoint ? [] : receipts) {
           const receipt = { isFlagged: context.isFlagged(held.token), ...held };
           const workMs = this.#happens(context.plan.rates.late) ? LATE_MS : random.pick(WORK_MS);
           if (this.#isInterrupted(receipt)) this.#interrupt(receipt);
@@ -95,6 +100,34 @@ export class JobWorker {
     context.submit(this.#client, progressRequest(receipt, extension, ids.next()), () =>
       context.later(random.pick(WORK_MS), finish),
     );
+  }
+
+  #completesJointly(): boolean {
+    const { plan, level } = this.#context;
+    const rate = plan.jobs?.rates.jointCompletion ?? 0;
+    return rate > 0 && level >= firstLevelWith("hasJointCompletions") && this.#happens(rate);
+  }
+
+  /** Sends one command for the messages of each partition. Some are then repeated alone, whatever their outcome was. */
+  #workJointly(receipts: readonly HeldReceipt[]): void {
+    const context = this.#context;
+    const { random, ids } = this.#client;
+    for (const queue of new Map(receipts.map(({ queue }) => [queue.id, queue])).values()) {
+      const own = receipts.filter((receipt) => receipt.queue.id === queue.id);
+      context.later(this.#happens(context.plan.rates.late) ? LATE_MS : random.pick(WORK_MS), () => {
+        const jobs = own.map((each) =>
+          this.#outputsOf(each, this.#drawFollowUps(), this.#makeHeirs(each)),
+        );
+        context.submit(this.#client, completeBatchRequest(queue, jobs, ids.next()), () => {
+          for (const job of jobs.filter(() => random.chance(1, 4)))
+            context.submit(
+              this.#client,
+              completeRequest(job.receipt, job, ids.next()),
+              () => undefined,
+            );
+        });
+      });
+    }
   }
 
   /** The numbers of a lease decide, so that no draw is needed. */
@@ -168,17 +201,26 @@ export class JobWorker {
 
   #finish(receipt: HeldReceipt): Request {
     const { random, ids } = this.#client;
-    const { rates, jobs } = this.#context.plan;
-    if (this.#happens(rates.release)) return this.#release(receipt);
-    const length = this.#happens(jobs?.rates.followUp ?? 0) ? random.between(1, 3) : 0;
+    if (this.#happens(this.#context.plan.rates.release)) return this.#release(receipt);
+    const length = this.#drawFollowUps();
     const heirs = this.#makeHeirs(receipt);
     if (length + heirs.length === 0 && random.chance(1, 2))
       return settleRequest("tombstone", receipt.queue, [receipt], ids.next());
+    return completeRequest(receipt, this.#outputsOf(receipt, length, heirs), ids.next());
+  }
+
+  /** Returns the number of a job's follow-up messages, without its heir. */
+  #drawFollowUps(): number {
+    const rate = this.#context.plan.jobs?.rates.followUp ?? 0;
+    return this.#happens(rate) ? this.#client.random.between(1, 3) : 0;
+  }
+
+  #outputsOf(receipt: HeldReceipt, length: number, heirs: readonly NewJob[]): FinishedJob {
     const followUps = Array.from({ length }, () =>
-      this.#maker.make(random.pick(this.#targets), "follow-up"),
+      this.#maker.make(this.#client.random.pick(this.#targets), "follow-up"),
     );
     const result = `result of ${receipt.body} with token ${receipt.token}`;
-    return completeRequest(receipt, { result, followUps: [...followUps, ...heirs] }, ids.next());
+    return { receipt, result, followUps: [...followUps, ...heirs] };
   }
 
   /** Returns at most one heir. Occasionally it has nothing to inherit. */

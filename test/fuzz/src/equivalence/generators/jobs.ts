@@ -165,8 +165,9 @@ function completeBatch(
     // The call bypasses the client, so nothing would retry it.
     await caller.deployment.avoidFailures();
     const call = caller.deployment.operation(caller.node, "completeBatch");
+    // With a request id, the valid entries share one command, and the invalid one is then tried alone.
     const results = await call(
-      { principal: "anonymous", signal: new CallAborter() },
+      { principal: "anonymous", requestId: "batch", signal: new CallAborter() },
       queue,
       entries,
     );
