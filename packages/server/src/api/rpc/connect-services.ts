@@ -18,6 +18,7 @@ import { toConnectError } from "./connect-errors.ts";
 import { bindHandlers, HANDLERS } from "./handlers.ts";
 import { extend, publish, receive, release, send, tombstone } from "./message-calls.ts";
 import {
+  fromExtendRequest,
   fromReceiveRequest,
   fromSendRequest,
   fromTombstoneRequest,
@@ -178,7 +179,7 @@ function registerMessageMethods(router: ConnectRouter, broker: Broker, run: Run)
   );
   router.rpc(RPC.extend, (request, context) =>
     run(context, async (caller) => {
-      const results = await extend(broker, caller, request);
+      const results = await extend(broker, caller, fromExtendRequest(request));
       return { results: toReceiptResults(results, request.omitSuccesses) };
     }),
   );

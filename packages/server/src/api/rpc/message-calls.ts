@@ -1,12 +1,12 @@
 /**
  * The native API's message calls, independent of their transport: each validates its input and then calls the broker.
  * An error in the call as a whole is thrown. An error in one batch entry becomes that entry's result, and the other
- * entries proceed. All requests except extensions have the shape of the contract's hand-written codecs, which the
- * broker also uses, so the hot path copies nothing.
+ * entries proceed. All requests have the shape of the contract's hand-written codecs, which the broker also uses, so
+ * the hot path copies nothing.
  */
 
 import type {
-  ExtendRequest,
+  HotExtendRequest,
   HotReceiveRequest,
   HotReleaseRequest,
   HotSendRequest,
@@ -40,7 +40,6 @@ import { unpackBodies } from "../../broker/broker.ts";
 import { type Caller, checkRange, contextFor, topicContextFor } from "./caller.ts";
 import { validateId, validateMessage, withOptionalKey } from "./message-validation.ts";
 import { isValidMetadata } from "./metadata-validation.ts";
-import { fromWorkerReport } from "./proto-conversion.ts";
 
 const LIMITS: Limits = RELAXED_LIMITS;
 
@@ -209,31 +208,21 @@ export async function tombstone(
 export async function extend(
   broker: Broker,
   caller: Caller,
-  request: ExtendRequest,
+  request: HotExtendRequest,
 ): Promise<readonly ReceiptResult[]> {
-  const { queue } = request;
+  const { queue, report } = request;
   const context = contextFor(caller, queue, request.requestId);
-  const report = request.report && fromWorkerReport(request.report);
   if (report === undefined || request.entries.length > 0) checkBatchCount(request.entries.length);
-  const entries = request.entries.map(
-    ({
-      receiptHandle,
-      visibilityTimeoutMs,
-      progress,
-      keepDeadline,
-      claim,
-      stopping,
-      runningMs,
-    }) => ({
-      receiptHandle,
-      visibilityTimeoutMs: visibilityTimeoutMs ?? Number.NaN,
-      ...(keepDeadline && { keepsDeadline: keepDeadline }),
-      ...(progress !== undefined && { progress }),
-      ...(claim && { isClaim: claim }),
-      ...(stopping && { isStopping: stopping }),
-      ...(runningMs !== undefined && { runningMs }),
-    }),
-  );
+  // The request id covers the entries as JSON, so the order of their properties must not change.
+  const entries = request.entries.map((entry) => ({
+    receiptHandle: entry.receiptHandle,
+    visibilityTimeoutMs: entry.visibilityTimeoutMs ?? Number.NaN,
+    keepsDeadline: entry.keepDeadline || undefined,
+    progress: entry.progress,
+    isClaim: entry.claim || undefined,
+    isStopping: entry.stopping || undefined,
+    runningMs: entry.runningMs,
+  }));
   return executeValidEntries(entries, validateExtension, (valid) =>
     broker.extend(context, queue, valid, { worker: request.worker || undefined, report }),
   );
@@ -268,18 +257,19 @@ export async function release(
   const { queue } = request;
   const context = contextFor(caller, queue, request.requestId);
   checkBatchCount(request.entries.length);
+  // As for an extension, the order of the properties must not change.
   const entries = request.entries.map((entry) => ({
     receiptHandle: entry.receiptHandle,
     delayMs: entry.delayMs,
-    ...(entry.failure !== "" && { failure: entry.failure }),
-    ...(entry.stack !== "" && { stack: entry.stack }),
-    ...(entry.final && { isFinal: true }),
-    ...(entry.postpone && { isPostponed: true }),
-    ...(entry.useRetryPolicy && { useRetryPolicy: true }),
-    ...(entry.holdGroupMs > 0 && { holdGroupMs: entry.holdGroupMs }),
-    ...(entry.batchCap > 0 && { batchCap: entry.batchCap }),
-    ...(entry.crashed === true && { isCrash: entry.crashed }),
-    ...(entry.interrupted === true && { isInterrupted: entry.interrupted }),
+    failure: entry.failure || undefined,
+    stack: entry.stack || undefined,
+    isFinal: entry.final || undefined,
+    isPostponed: entry.postpone || undefined,
+    useRetryPolicy: entry.useRetryPolicy || undefined,
+    holdGroupMs: entry.holdGroupMs || undefined,
+    batchCap: entry.batchCap || undefined,
+    isCrash: entry.crashed || undefined,
+    isInterrupted: entry.interrupted || undefined,
   }));
   return executeValidEntries(
     entries,

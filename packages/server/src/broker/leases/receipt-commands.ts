@@ -51,14 +51,9 @@ export interface ReceiptCommand {
   readonly leases: readonly LeaseReference[];
 }
 
-/** Returns an extension without its claim, because the stored checksum of a request id does not cover it. */
-function withoutClaim(entry: LeaseExtension): LeaseExtension {
-  return entry.isClaim ? { ...entry, isClaim: undefined } : entry;
-}
-
-/** The running time grows with each attempt of a call, so the request id must not cover it. */
-function contentOfExtension({ runningMs: _, ...entry }: LeaseExtension): LeaseExtension {
-  return withoutClaim(entry);
+/** The stored checksum of a request id covers neither a claim nor the running time, which grows with each attempt. */
+function contentOfExtension(entry: LeaseExtension): LeaseExtension {
+  return { ...entry, isClaim: undefined, runningMs: undefined };
 }
 
 /** Returns a release without its crash, because the stored checksum of a request id does not cover it. */
@@ -76,9 +71,9 @@ export function extensionOf(entries: readonly LeaseExtension[], revives: boolean
     handles: entries.map((entry) => entry.receiptHandle),
     content: entries.map(contentOfExtension),
     encode: (writer, command, positions) => {
-      const leases = command.leases.map((lease, i) => {
+      const leases = command.leases.map(({ sequence, token }, i) => {
         const { visibilityTimeoutMs: ms = 0, isClaim } = entries[positions[i] ?? 0] ?? {};
-        return { ms, isFlagged: isClaim, ...lease };
+        return { ms, isFlagged: isClaim, sequence, token };
       });
       encodeExtend(writer, { revives, ...command, leases });
     },
@@ -92,7 +87,7 @@ function jobExtension(entries: readonly LeaseExtension[]): ReceiptAction {
     handles: entries.map((entry) => entry.receiptHandle),
     content: entries.map(contentOfExtension),
     encode: (writer, command, positions) => {
-      const leases = command.leases.map((lease, i) => {
+      const leases = command.leases.map(({ sequence, token }, i) => {
         const {
           visibilityTimeoutMs: ms = 0,
           progress = "",
@@ -105,7 +100,8 @@ function jobExtension(entries: readonly LeaseExtension[]): ReceiptAction {
           ms: keepsDeadline ? keep : ms,
           isFlagged: isClaim,
           progress: truncateText(progress),
-          ...lease,
+          sequence,
+          token,
         };
       });
       encodeExtendJobs(writer, { ...command, leases });
@@ -119,9 +115,10 @@ export function stackTraces(entries: readonly LeaseRelease[]): ReceiptAction {
     action: "storeTraces",
     handles: entries.map((entry) => entry.receiptHandle),
     encode: (writer, command, positions) => {
-      const leases = command.leases.map((lease, i) => ({
+      const leases = command.leases.map(({ sequence, token }, i) => ({
         stack: storedFailure(entries[positions[i] ?? 0]?.stack ?? "", STACK_BYTES_MAX),
-        ...lease,
+        sequence,
+        token,
       }));
       encodeStoreTraces(writer, { ...command, leases });
     },
@@ -152,9 +149,9 @@ function usesJobControl({
 /** Describes a release without job control. */
 function plainRelease(entries: readonly LeaseRelease[]): ReceiptAction {
   const release: Encode = (writer, command, positions) => {
-    const leases = command.leases.map((lease, i) => {
+    const leases = command.leases.map(({ sequence, token }, i) => {
       const { delayMs = 0, isCrash } = entries[positions[i] ?? 0] ?? {};
-      return { ms: delayMs, isFlagged: isCrash, ...lease };
+      return { ms: delayMs, isFlagged: isCrash, sequence, token };
     });
     encodeRelease(writer, { ...command, leases });
   };
@@ -168,13 +165,14 @@ function plainRelease(entries: readonly LeaseRelease[]): ReceiptAction {
     action: "fail",
     ...common,
     encode: (writer, command, positions) => {
-      const leases = command.leases.map((lease, i) => {
+      const leases = command.leases.map(({ sequence, token }, i) => {
         const { delayMs = 0, failure = "", isFinal, isCrash } = entries[positions[i] ?? 0] ?? {};
         return {
           ms: isFinal === true ? DEAD_LETTER_NOW : delayMs,
           isFlagged: isCrash,
           failure: storedFailure(failure),
-          ...lease,
+          sequence,
+          token,
         };
       });
       encodeFail(writer, { ...command, leases });
@@ -190,10 +188,10 @@ function jobRelease(entries: readonly LeaseRelease[]): ReceiptAction {
     action: "releaseJobs",
     handles: entries.map((entry) => entry.receiptHandle),
     // The stored checksum of a request id does not cover the batch caps.
-    content: entries.map(({ batchCap: _, ...entry }) => withoutCrash(entry)),
+    content: entries.map((entry) => ({ ...entry, batchCap: undefined, isCrash: undefined })),
     validate: (position) => validateJobRelease(entryAt(position)),
     encode: (writer, command, positions) => {
-      const leases = command.leases.map((lease, i) => {
+      const leases = command.leases.map(({ sequence, token }, i) => {
         const {
           delayMs,
           failure = "",
@@ -214,7 +212,8 @@ function jobRelease(entries: readonly LeaseRelease[]): ReceiptAction {
           batchCap,
           holdGroupMs,
           failure: storedFailure(failure),
-          ...lease,
+          sequence,
+          token,
         };
       });
       encodeReleaseJobs(writer, { ...command, leases });
