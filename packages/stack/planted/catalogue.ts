@@ -359,6 +359,18 @@ export const STACK_BUGS: readonly StackBug[] = [
     replace: "else { ticket.reply(this.#refusal); start(); }",
     tuning: incident("overload", 1_000),
   }),
+  bug("client-sends-what-it-has-refused", "overload", {
+    file: "client/src/producer/send-batch.ts",
+    find: "} else kept.push(entry);",
+    replace: "} kept.push(entry);",
+    tuning: incident("sustainedOverload", 30_000),
+  }),
+  bug("client-refuses-a-quiet-queue", "bystander", {
+    file: "client/src/rpc/send-backlog.ts",
+    find: "Math.min(this.#bytes, senderBytes * this.#senders)",
+    replace: "this.#bytes",
+    tuning: incident("sustainedOverload", 30_000),
+  }),
   bug("completions-of-a-slot-overtake-each-other", "send-order", {
     file: "client/src/async/turns.ts",
     find: "if (keys.length === 0) return undefined;",
