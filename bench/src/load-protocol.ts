@@ -73,11 +73,14 @@ export type FleetCommand = { readonly kind: "fleet" } & (
   | { readonly step: "saturate" | "lone" | "close" }
 );
 
+/** How a send ends during an overload. */
+export type SendOutcome = "confirmed" | "refused" | "timedOut" | "failed";
+
 /** The work that a load process does for one command. */
 export type Load =
   | { readonly kind: "batches" | "single-messages" | "shop" }
-  | { readonly kind: "feature"; readonly feature: string }
-  | { readonly kind: "excess-sends"; readonly rate: number }
+  | { readonly kind: "feature" | "check-feature"; readonly feature: string }
+  | { readonly kind: "excess-sends" | "excess-native-sends"; readonly rate: number }
   | { readonly kind: "fill"; readonly messages: number }
   | { readonly kind: "fill-queues"; readonly queues: number; readonly batches: number }
   | { readonly kind: "before-fault" | "after-fault" | "count-losses" }
@@ -85,6 +88,8 @@ export type Load =
   | { readonly kind: "call-burst"; readonly calls: number }
   | { readonly kind: "connect-senders"; readonly connections: number }
   | { readonly kind: "send-capacity" | "count-stored" }
+  | { readonly kind: "create-overloaded-queues" | "native-capacity" | "check-stored" }
+  | { readonly kind: "store-bystander-jobs" | "run-bystander" }
   | FailoverSpec
   | FleetCommand
   | QueuesSpec

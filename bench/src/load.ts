@@ -18,6 +18,7 @@ import { FleetLoad } from "./loads/fleet/fleet-load.ts";
 import { JobLoad } from "./loads/job-load.ts";
 import { KqueueyApplications } from "./loads/kqueuey-applications.ts";
 import { fill, NativeLoad } from "./loads/native-load.ts";
+import { Bystander, NativeSenders } from "./loads/native-overload.ts";
 import { QueuesLoad } from "./loads/queues-load.ts";
 import { SqsLoad } from "./loads/sqs-load.ts";
 
@@ -31,6 +32,8 @@ const failover = new FailoverLoad(target);
 const sends = new ExcessSends(target);
 const callers = lazy(() => new Callers(target));
 const callWorkers = lazy(() => new CallWorkers(target));
+const nativeSenders = lazy(() => new NativeSenders(target));
+const bystander = lazy(() => new Bystander(target));
 const fleet = lazy(() => new FleetLoad(target));
 const driver = lazy(() => openDriver(target));
 const queues = lazy(() => new QueuesLoad(target));
@@ -53,6 +56,8 @@ async function execute({ load, ms }: LoadCommand): Promise<Measurements> {
   switch (load.kind) {
     case "feature":
       return jobs().runFeature(load.feature, ms);
+    case "check-feature":
+      return jobs().checkFeature(load.feature);
     case "shop":
       return jobs().runShop(ms);
     case "batches":
@@ -93,6 +98,18 @@ async function execute({ load, ms }: LoadCommand): Promise<Measurements> {
       return sends.offer(load.rate, ms);
     case "count-stored":
       return sends.countStored();
+    case "create-overloaded-queues":
+      return nativeSenders().createQueues();
+    case "native-capacity":
+      return nativeSenders().measureCapacity(ms);
+    case "excess-native-sends":
+      return nativeSenders().offer(load.rate, ms);
+    case "check-stored":
+      return nativeSenders().checkStored();
+    case "store-bystander-jobs":
+      return bystander().storeJobs(ms);
+    case "run-bystander":
+      return bystander().work(ms);
   }
 }
 

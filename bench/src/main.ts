@@ -15,6 +15,7 @@ import { exitOnSignals, type System } from "./systems/system.ts";
 import type { Workload } from "./workload.ts";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+const QUICK_WARM_UP_SECONDS_MAX = 16;
 
 const options = readOptions();
 if (options.publish !== undefined) {
@@ -94,8 +95,10 @@ async function measure(selection: Selection): Promise<void> {
 /** Except in a quick run, all systems get the longest warm-up that any of them needs. */
 function settingsOf({ workload: { timing }, systems, cases }: Selection): Settings {
   const { scalePercent, cgroup, quick } = options;
-  const needed = quick ? [] : systems.map((system) => system.warmUpSeconds ?? 0);
-  const warmUpSeconds = Math.max(timing.warmUpSeconds, ...needed);
+  const needed = systems.map((system) => system.warmUpSeconds ?? 0);
+  const warmUpSeconds = quick
+    ? Math.min(timing.warmUpSeconds, QUICK_WARM_UP_SECONDS_MAX)
+    : Math.max(timing.warmUpSeconds, ...needed);
   return { cases, scalePercent, cgroup, ...timing, warmUpSeconds, ...options.timing };
 }
 

@@ -46,8 +46,8 @@ Benchmarks KQueuey on this machine. Without flags it measures a fleet of clients
 A peer that is not installed is skipped, and the output says how to install it.
 
   --workloads NAME,…  the workloads to run (default: ${DEFAULT_WORKLOADS}; with --cases: ${CASE_WORKLOADS})
-  --full              run all workloads, which takes about an hour with all peers
-  --quick             skip the long warm-up of Kafka; the default workloads are then ${QUICK_WORKLOADS}
+  --full              run all workloads, which takes over an hour with all peers
+  --quick             shorten the long warm-ups; the default workloads are then ${QUICK_WORKLOADS}
   --cases NAME,…      the cases to measure (default: all); a workload with other cases only is left out
   --peers NAME,…      "none", or any of ${namesOf(PEERS).join(", ")} (default: those of the workload)
   --baseline FOLDER   also measure the version in this built checkout

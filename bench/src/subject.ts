@@ -2,11 +2,10 @@
  * A subject is one side of a comparison: a running system and its own load process. All subjects of a comparison stay
  * up, and only one of them is under load at a time.
  */
-import { type ChildProcess, fork } from "node:child_process";
 import { setTimeout as pause } from "node:timers/promises";
 import type { Cluster } from "../../test/system/harness/cluster.ts";
 import { until } from "../../test/system/harness/until.ts";
-import { compileLoad } from "./compile-load.ts";
+import { forkLoadProcess, type LoadProcess } from "./load-process.ts";
 import type { Load, LoadCommand, Measurements } from "./load-protocol.ts";
 import { cpuSeconds, machineCpuMeter, memoryOf } from "./resource-usage.ts";
 import { killOnExit, type RunningSystem, type System } from "./systems/system.ts";
@@ -29,11 +28,13 @@ export class Subject {
   readonly system: System;
   readonly running: RunningSystem;
   readonly #added: Subject[] = [];
-  #loadProcess: ChildProcess | undefined;
+  readonly #loadFlags: readonly string[];
+  #loadProcess: LoadProcess | undefined;
 
-  constructor(system: System, running: RunningSystem) {
+  constructor(system: System, running: RunningSystem, loadFlags: readonly string[] = LOAD_FLAGS) {
     this.system = system;
     this.running = running;
+    this.#loadFlags = loadFlags;
   }
 
   /** The nodes of the system, which must be a version of KQueuey. */
@@ -61,7 +62,7 @@ export class Subject {
   async sample(load: Load, ms: number): Promise<Measurements> {
     this.#loadProcess ??= await this.#startLoadProcess();
     const { pids } = this.running;
-    const loadPids = [this.#loadProcess.pid ?? 0];
+    const loadPids = [this.#loadProcess.child.pid ?? 0];
     const [servers, client] = [cpuSeconds(pids), cpuSeconds(loadPids)];
     const machineCpuPercent = machineCpuMeter();
     const { operations = 0, ...measurements } = await this.apply(load, ms);
@@ -94,29 +95,34 @@ export class Subject {
     );
   }
 
-  /** Returns a subject for the same servers with another load process, which stops together with this one. */
-  addLoadProcess(): Subject {
-    const subject = new Subject(this.system, this.running);
+  /**
+   * Returns a subject for the same servers with another load process, which stops together with this one. `flags`
+   * replace the flags of Node that a load process usually gets.
+   */
+  addLoadProcess(flags?: readonly string[]): Subject {
+    const subject = new Subject(this.system, this.running, flags);
     this.#added.push(subject);
     return subject;
   }
 
   stopLoadProcess(): void {
     for (const subject of this.#added) subject.stopLoadProcess();
-    this.#loadProcess?.kill("SIGKILL");
+    this.#loadProcess?.child.kill("SIGKILL");
     this.#loadProcess = undefined;
   }
 
-  async #startLoadProcess(): Promise<ChildProcess> {
-    const program = await compileLoad(this.system.checkout);
-    const child = fork(program, [JSON.stringify(this.running.target)], { execArgv: LOAD_FLAGS });
-    killOnExit(child);
-    await this.#request(child, undefined);
-    return child;
+  async #startLoadProcess(): Promise<LoadProcess> {
+    const loadProcess =
+      this.running.startOwnLoadProcess?.() ??
+      (await forkLoadProcess(this.running.target, this.system.checkout, this.#loadFlags));
+    killOnExit(loadProcess.child);
+    await this.#request(loadProcess, undefined);
+    return loadProcess;
   }
 
   /** Sends a command and waits for the response. Without a command, it waits until a new process is ready. */
-  #request(child: ChildProcess, command: LoadCommand | undefined): Promise<Measurements> {
+  #request(loadProcess: LoadProcess, command: LoadCommand | undefined): Promise<Measurements> {
+    const { child } = loadProcess;
     return new Promise((resolve, reject) => {
       const limit = setTimeout(
         () => child.kill("SIGKILL"),
@@ -130,14 +136,14 @@ export class Subject {
         this.stopLoadProcess();
       };
       child.once("exit", fail);
-      child.once("message", (measurements: Measurements) => {
+      loadProcess.onNextResponse((measurements) => {
         clearTimeout(limit);
         child.off("exit", fail);
         resolve(measurements);
       });
       if (command === undefined) return;
-      child.send(command, (error) => {
-        if (error !== null) fail();
+      loadProcess.send(command, (error) => {
+        if (error) fail();
       });
     });
   }

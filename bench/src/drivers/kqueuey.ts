@@ -9,6 +9,7 @@ import {
   type QueueHandle,
   type WorkerHandle,
 } from "@kqueuey/client";
+import { ensureDefaultQueue } from "../default-queue.ts";
 import type { Target } from "../load-protocol.ts";
 import { ACCESS_KEY } from "../sqs/signer.ts";
 import { DeliveryBuffer } from "./delivery-buffer.ts";
@@ -38,7 +39,7 @@ export class KqueueyDriver implements Driver {
   }
 
   async open(name: string): Promise<void> {
-    await this.#client.createQueue(name);
+    await ensureDefaultQueue(this.#client, name);
     this.#queue = this.#client.queue(name);
   }
 

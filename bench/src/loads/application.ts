@@ -39,6 +39,8 @@ export interface Application {
 
 /** Creates the applications of one system, including their queues. */
 export interface Applications {
+  /** Returns whether this version of the system has a feature. */
+  supports(feature: Feature): boolean;
   feature(feature: Feature, onFinished: OnFinished): Promise<Application>;
   shop(onFinished: OnFinished): Promise<Application>;
 }

@@ -38,6 +38,10 @@ export class BullmqApplications implements Applications {
     this.#workers = connectRedis(target).setMaxListeners(0);
   }
 
+  supports(feature: Feature): boolean {
+    return feature.bullmq !== undefined;
+  }
+
   async feature(feature: Feature, onFinished: OnFinished): Promise<Application> {
     if (feature.producer === "fan-out") return this.#flow(feature, onFinished);
     const options = { connection: this.#producers, defaultJobOptions: { removeOnComplete: true } };

@@ -4,10 +4,14 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { connectKqueuey } from "../drivers/kqueuey.ts";
-import { BODY_BYTES, type Measurements, QUEUE, type Target } from "../load-protocol.ts";
+import {
+  BODY_BYTES,
+  type Measurements,
+  QUEUE,
+  type SendOutcome,
+  type Target,
+} from "../load-protocol.ts";
 import { RawSqsDriver } from "../sqs/raw-driver.ts";
-
-type Outcome = "confirmed" | "refused" | "timedOut" | "failed";
 
 /** A node with a CPU quota responds slowly, so it takes many callers to keep it busy. */
 const CAPACITY_CALLERS = 300;
@@ -21,7 +25,7 @@ export class ExcessSends {
   readonly #target: Target;
   /** The connections without a request in flight, for each node. */
   readonly #idle: RawSqsDriver[][];
-  readonly #outcomes = new Map<number, Outcome>();
+  readonly #outcomes = new Map<number, SendOutcome>();
   #nextNumber = 0;
 
   constructor(target: Target) {
@@ -60,8 +64,13 @@ export class ExcessSends {
 
   /** Starts `rate` sends per second. A send is not offered if all connections to its node are busy when it is due. */
   async offer(rate: number, ms: number): Promise<Measurements> {
-    const counts: Record<Outcome, number> = { confirmed: 0, refused: 0, timedOut: 0, failed: 0 };
-    const count = (outcome: Outcome): void => {
+    const counts: Record<SendOutcome, number> = {
+      confirmed: 0,
+      refused: 0,
+      timedOut: 0,
+      failed: 0,
+    };
+    const count = (outcome: SendOutcome): void => {
       counts[outcome] += 1;
     };
     const sends: Promise<void>[] = [];
@@ -99,7 +108,7 @@ export class ExcessSends {
       await queue.tombstone(messages);
     }
     await client.close();
-    const count = (wanted: Outcome, isStored: boolean): number =>
+    const count = (wanted: SendOutcome, isStored: boolean): number =>
       [...this.#outcomes].filter(
         ([number, outcome]) => outcome === wanted && stored.has(number) === isStored,
       ).length;
@@ -111,7 +120,7 @@ export class ExcessSends {
   }
 
   /** Starts a send at the next node, or returns undefined if that node has no idle connection. */
-  #send(): Promise<Outcome> | undefined {
+  #send(): Promise<SendOutcome> | undefined {
     const number = this.#nextNumber++;
     const node = number % this.#idle.length;
     const driver = this.#idle[node]?.pop();
@@ -145,7 +154,7 @@ function bodyOf(number: number): string {
 }
 
 /** Like an SDK, the sender closes the connection of a request that has timed out. */
-function sendWithTimeout(driver: RawSqsDriver, body: string): Promise<Outcome> {
+function sendWithTimeout(driver: RawSqsDriver, body: string): Promise<SendOutcome> {
   return new Promise((resolve) => {
     const timer = setTimeout(() => {
       driver.close();

@@ -4,6 +4,7 @@
  */
 import { setTimeout as pause } from "node:timers/promises";
 import { createClient, DeadLetter } from "@kqueuey/client";
+import { ensureDefaultQueue } from "../default-queue.ts";
 import {
   BODY_BYTES,
   type FailoverSpec,
@@ -100,7 +101,7 @@ export class FailoverLoad {
 
   async #consumeTransfers(queue: string): Promise<void> {
     const client = createClient({ endpoints: this.#target.addresses });
-    await client.createQueue(queue);
+    await ensureDefaultQueue(client, queue);
     await client.setQueueAttributes(QUEUE, { deadLetter: { queue, maximumReceives: 10 } });
     const followUps = this.#addMeter("followUpPauseMs");
     const deadLetters = this.#addMeter("deadLetterPauseMs");

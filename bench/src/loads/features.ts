@@ -65,10 +65,12 @@ export const FEATURES: readonly Feature[] = [
   },
   {
     name: "history",
-    title: "Attempts and history",
-    attributes: { attempts: 5, historyMs: HISTORY_MS },
-    bullmq: () => ({ attempts: 5, removeOnComplete: { age: HISTORY_MS / 1_000 } }),
+    title: "History",
+    attributes: { historyMs: HISTORY_MS },
+    bullmq: () => ({ removeOnComplete: { age: HISTORY_MS / 1_000 } }),
   },
+  // A plain job has the default attempts, so this case shows what they cost.
+  { name: "unlimited-attempts", title: "No limit on attempts", attributes: { attempts: 0 } },
   {
     name: "one-attempt",
     title: "A single attempt",

@@ -27,6 +27,10 @@ export class JobLoad {
     this.#applications = applications;
   }
 
+  checkFeature(name: string): Measurements {
+    return { isSupported: Number(this.#applications.supports(findFeature(name))) };
+  }
+
   async runFeature(name: string, ms: number): Promise<Measurements> {
     const feature = findFeature(name);
     return this.#saturate(await this.#open(feature), ms, feature.window ?? WINDOW, () => 1);

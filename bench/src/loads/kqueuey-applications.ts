@@ -6,6 +6,7 @@ import {
   type WorkerHandle,
   type WorkOptions,
 } from "@kqueuey/client";
+import { ensureDefaultQueue } from "../default-queue.ts";
 import { connectKqueuey } from "../drivers/kqueuey.ts";
 import type { Target } from "../load-protocol.ts";
 import {
@@ -38,17 +39,22 @@ export class KqueueyApplications implements Applications {
     this.#client = connectKqueuey(target);
   }
 
+  /** The client library of a baseline may be older than a feature. */
+  supports({ producer }: Feature): boolean {
+    return producer !== "fan-out" || "fanOut" in this.#client;
+  }
+
   async feature(feature: Feature, onFinished: OnFinished): Promise<Application> {
     const { producer, attributes = {} } = feature;
     if (producer === "fan-out") return await this.#fanIn(onFinished);
     const queues = queueNames(feature).map((name) => this.#client.queue<JobData>(name));
     const topic = this.#client.topic<JobData>(feature.name);
     for (const { name } of queues) {
-      await this.#client.ensureQueue(name, { attributes });
+      await ensureDefaultQueue(this.#client, name, attributes);
       if (producer === "publish") await topic.subscribe(name);
     }
     const laterQueues = feature.handler === "follow-up" ? [FOLLOW_UPS] : [];
-    for (const name of laterQueues) await this.#client.ensureQueue(name);
+    for (const name of laterQueues) await ensureDefaultQueue(this.#client, name);
     const handler = handlerOf(feature, onFinished);
     return {
       send: (id) => {
@@ -70,7 +76,7 @@ export class KqueueyApplications implements Applications {
   async shop(onFinished: OnFinished): Promise<Application> {
     const attributes = { attempts: 3, historyMs: HISTORY_MS, retry: { initialMs: RETRY_MS } };
     for (const name of ["payments", "invoices", "customs"])
-      await this.#client.ensureQueue(name, { attributes });
+      await ensureDefaultQueue(this.#client, name, attributes);
     const orders = this.#client.topic<Order>("orders");
     await orders.subscribe("payments");
     await orders.subscribe("customs", { filter: { country: EXPORT_COUNTRIES } });
@@ -95,7 +101,7 @@ export class KqueueyApplications implements Applications {
   }
 
   async #fanIn(onFinished: OnFinished): Promise<Application> {
-    for (const name of ["parents", "children"]) await this.#client.ensureQueue(name);
+    for (const name of ["parents", "children"]) await ensureDefaultQueue(this.#client, name);
     const parents = this.#client.queue<JobData>("parents");
     const children = this.#client.queue<JobData>("children");
     return {

@@ -1,5 +1,6 @@
 /** Generates samples of batches on many queues, for the workload `scaling`. */
 import type { ClusterClient, QueueHandle } from "@kqueuey/client";
+import { ensureDefaultQueue } from "../default-queue.ts";
 import { connectKqueuey } from "../drivers/kqueuey.ts";
 import { BODY_BYTES, type Measurements, type QueuesSpec, type Target } from "../load-protocol.ts";
 import { bodySource } from "./bodies.ts";
@@ -57,7 +58,7 @@ export class QueuesLoad {
   async #open(prefix: string, count: number): Promise<QueueHandle[]> {
     const names = Array.from({ length: count }, (_, index) => `${prefix}-${index}`);
     if (!this.#created.has(prefix)) {
-      for (const name of names) await this.#client.ensureQueue(name);
+      for (const name of names) await ensureDefaultQueue(this.#client, name);
       this.#created.add(prefix);
     }
     return names.map((name) => this.#client.queue(name));

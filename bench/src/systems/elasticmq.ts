@@ -2,7 +2,7 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePorts } from "../../../test/system/harness/ports.ts";
-import { JavaPackage } from "./java.ts";
+import { JavaPackage, JVM_WARM_UP_SECONDS } from "./java.ts";
 import type { RunningSystem, System } from "./system.ts";
 import { startServer, stopServer, waitForListener } from "./system.ts";
 
@@ -13,6 +13,7 @@ export const elasticmq: System = {
   name: "elasticmq",
   title: "ElasticMQ",
   variant: "1 node, in memory",
+  warmUpSeconds: JVM_WARM_UP_SECONDS,
   unavailableReason: () => ELASTICMQ.unavailableReason(),
   install: () => ELASTICMQ.install(),
   version: () => ELASTICMQ.version(),

@@ -9,7 +9,10 @@ import { install, isInstalled, requireTool, type Tool } from "../../../test/syst
 import { type RunResult, run } from "../../../test/system/tools/run.ts";
 import { findProgram } from "./system.ts";
 
-/** On two cores, the JIT compilers of a Kafka cluster and its client use almost a whole core for over a minute. */
+/**
+ * On two cores, the JIT compilers of a Kafka cluster and its client use almost a whole core for over a minute.
+ * ElasticMQ needs about a minute of load until its rate levels off.
+ */
 export const JVM_WARM_UP_SECONDS = 90;
 
 const COPY_JARS = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies";

@@ -70,15 +70,13 @@ export function brokerConfig(node: KafkaNode, all: readonly KafkaNode[]): string
 }
 
 /** Returns the arguments of the Java load process, which `bench/java/kafka/Arguments.java` reads. */
-export function loadArguments(target: Target, warmUpSeconds: number, seconds: number): string[] {
+export function loadArguments(target: Target): string[] {
   return toPairs({
     ...TUNING,
     window: BATCH_WINDOW,
     topic: QUEUE,
     replicas: target.replicas,
     bodyBytes: BODY_BYTES,
-    warmUpSeconds: Math.ceil(warmUpSeconds),
-    seconds: Math.ceil(seconds),
     "client.bootstrap.servers": target.addresses.join(","),
     "client.enable.metrics.push": false,
     "client.send.buffer.bytes": -1,

@@ -1,11 +1,10 @@
 /** Runs a three-node Kafka cluster in KRaft mode. Its load process uses Kafka's own Java client. */
-import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { createInterface } from "node:readline";
 import { freePorts } from "../../../test/system/harness/ports.ts";
-import type { Measurements, Target } from "../load-protocol.ts";
+import { spawnLoadProcess } from "../load-process.ts";
+import type { Target } from "../load-protocol.ts";
 import { JavaPackage, JVM_WARM_UP_SECONDS } from "./java.ts";
 import {
   BROKER_JVM_FLAGS,
@@ -15,12 +14,9 @@ import {
   loadArguments,
 } from "./kafka-config.ts";
 import type { RunningSystem, System } from "./system.ts";
-import { killOnExit, startServer, stopServer, waitForListener } from "./system.ts";
+import { startServer, stopServer, waitForListener } from "./system.ts";
 
 const KAFKA = new JavaPackage("kafka", "Kafka");
-
-/** A load process that runs longer than this is assumed to hang. */
-const LOAD_TIMEOUT_MS = 15 * 60_000;
 
 /** Kafka with a share group and fsync, which is the configuration that is closest to KQueuey's guarantees. */
 export const kafka: System = {
@@ -62,21 +58,13 @@ async function start(folder: string): Promise<RunningSystem> {
   return {
     target,
     pids: servers.map(({ child }) => child.pid ?? 0),
-    runOwnLoad: (warmUpSeconds, seconds) => runLoad(loadArguments(target, warmUpSeconds, seconds)),
+    startOwnLoadProcess: () =>
+      spawnLoadProcess("java", [
+        ...LOAD_JVM_FLAGS,
+        ...KAFKA.classPathArgs(),
+        "Load",
+        ...loadArguments(target),
+      ]),
     stop,
   };
-}
-
-async function runLoad(args: readonly string[]): Promise<Measurements> {
-  const child = spawn("java", [...LOAD_JVM_FLAGS, ...KAFKA.classPathArgs(), "Load", ...args], {
-    stdio: ["ignore", "pipe", "inherit"],
-    timeout: LOAD_TIMEOUT_MS,
-  });
-  killOnExit(child);
-  for await (const line of createInterface({ input: child.stdout })) {
-    if (line.startsWith("{")) return JSON.parse(line);
-    // The JVM prints its own warnings to standard output.
-    console.error(line);
-  }
-  throw new Error("Kafka's load process exited without a result");
 }

@@ -1,10 +1,13 @@
 /** Runs KQueuey clusters: this checkout, the same with edge processes, or the version in another checkout. */
+import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { type Cluster, createCluster } from "../../../test/system/harness/cluster.ts";
 import { startedEdges } from "../../../test/system/harness/log-events.ts";
+import { freePorts } from "../../../test/system/harness/ports.ts";
 import { call } from "../../../test/system/harness/rpc.ts";
 import { until } from "../../../test/system/harness/until.ts";
+import { DEFAULT_ATTEMPTS } from "../default-queue.ts";
 import { QUEUE, type Target } from "../load-protocol.ts";
 import { ACCESS_KEY } from "../sqs/signer.ts";
 import { AddedNodes } from "./added-nodes.ts";
@@ -13,6 +16,7 @@ import type { RunningSystem, StartOptions, System } from "./system.ts";
 
 const PROFILER = new URL("../profiler.mjs", import.meta.url).href;
 const MONITOR = new URL("../loop-monitor.mjs", import.meta.url).href;
+const PROBE_FLAG = "--probe-listen";
 
 /** The version in this checkout, with default settings. */
 export const kqueuey: System = {
@@ -70,13 +74,20 @@ async function start(
   });
   try {
     const ids = cluster.nodes.map(({ id }) => id);
-    for (const id of ids) {
+    const probeAddresses =
+      options.hasProbeListener === true && knowsProbeFlag(program)
+        ? (await freePorts(nodes)).map((port) => `127.0.0.1:${port}`)
+        : undefined;
+    for (const [index, id] of ids.entries()) {
       const peerTls = { KQUEUEY_PEER_TLS_DIRECTORY: join(certificates, `node-${id}`) };
-      cluster.start(id, ca === undefined ? {} : peerTls);
+      const probeAddress = probeAddresses?.[index];
+      const probeFlags = probeAddress === undefined ? [] : [PROBE_FLAG, probeAddress];
+      cluster.start(id, ca === undefined ? {} : peerTls, [], probeFlags);
     }
     const url = cluster.url(await cluster.leader());
     const access = { accessKey, ...(ca !== undefined && { ca: Buffer.from(ca) }) };
-    await until(() => call(url, "QueueService/CreateQueue", { queue: QUEUE }, access), {
+    const queue = { queue: QUEUE, attributes: { jobs: { attempts: DEFAULT_ATTEMPTS } } };
+    await until(() => call(url, "QueueService/CreateQueue", queue, access), {
       what: `the creation of queue ${QUEUE}`,
     });
     await until(() => ids.every((id) => startedEdges(cluster, id).length >= edges), {
@@ -84,17 +95,21 @@ async function start(
     });
     const leader = await cluster.leader({ queue: QUEUE });
     const leaderFirst = [leader, ...ids.filter((id) => id !== leader)];
-    return wrapCluster(
-      cluster,
-      leaderFirst,
-      ca,
-      new AddedNodes(cluster, { folder, flags, program }),
-    );
+    const probeUrls = probeAddresses?.map((address) => `http://${address}`) ?? cluster.endpoints;
+    const added = new AddedNodes(cluster, { folder, flags, program });
+    return Object.assign(wrapCluster(cluster, leaderFirst, ca, added), { probeUrls });
   } catch (error) {
     console.error(cluster.logs());
     await cluster.stop();
     throw error;
   }
+}
+
+/** A baseline may be older than the listener for probes, and would then reject its flag. */
+function knowsProbeFlag(program: string | undefined): boolean {
+  if (program === undefined) return true;
+  const help = spawnSync(process.execPath, [program, "serve", "--help"], { encoding: "utf8" });
+  return help.stdout.includes(PROBE_FLAG);
 }
 
 function serverFlags(folder: string, { security, edges, flags = [] }: StartOptions): string[] {

@@ -10,7 +10,8 @@ import { constants } from "node:os";
 import { delimiter, join } from "node:path";
 import type { Cluster } from "../../../test/system/harness/cluster.ts";
 import type { LinksFactory } from "../../../test/system/lab/links.ts";
-import type { Measurements, Target } from "../load-protocol.ts";
+import type { LoadProcess } from "../load-process.ts";
+import type { Target } from "../load-protocol.ts";
 
 /** A system whose servers have started. */
 export interface RunningSystem {
@@ -19,14 +20,16 @@ export interface RunningSystem {
   readonly pids: readonly number[];
   /** The nodes, if the system is a version of KQueuey. */
   readonly cluster?: Cluster;
+  /** The base URL at which each KQueuey node answers probes. */
+  readonly probeUrls?: readonly string[];
   /** Returns the position of the leader of `queue` in `pids`, or -1. NATS and RabbitMQ have it. */
   leaderIndex?(queue: string): Promise<number>;
   /** Returns the number of replicas of each Raft group that belongs to a queue. NATS and RabbitMQ have it. */
   readonly countReplicas?: () => Promise<readonly number[]>;
   /** Lets new nodes join until the cluster has `nodes` of them. KQueuey has it. */
   growTo?(nodes: number): Promise<void>;
-  /** Warms up and takes one sample of batches with the system's own load process, which does not run on Node. */
-  readonly runOwnLoad?: (warmUpSeconds: number, seconds: number) => Promise<Measurements>;
+  /** Starts the system's own load process, which does not run on Node. Kafka has it. */
+  startOwnLoadProcess?(): LoadProcess;
   stop(): Promise<void>;
 }
 
@@ -40,6 +43,8 @@ export interface StartOptions {
   readonly nodes?: number;
   /** The number of edge processes of each KQueuey node. By default the node chooses it. */
   readonly edges?: number;
+  /** Whether each KQueuey node gets a separate listener for probes, as in the Helm chart, if its version has one. */
+  readonly hasProbeListener?: boolean;
   /** Additional flags of each KQueuey node. */
   readonly flags?: readonly string[];
 }

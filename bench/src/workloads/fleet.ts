@@ -37,7 +37,8 @@ const SETTLE_MS = 4_000;
 const IDLE = { workers: 1_500, observeMs: 20_000 };
 /** The observation lasts as long as BullMQ's interval between renewals, which is longer than KQueuey's. */
 const RUNNING = { workers: 30, jobsPerWorker: 100, arrivalMs: 10_000, observeMs: 15_000 };
-const RARE = { jobs: 2, gapMs: 11_000 };
+/** The client does one-time work, such as compiling its code, during the first four intervals. */
+const RARE = { warmUpJobs: 4, jobs: 2, gapMs: 11_000 };
 
 const TITLES = {
   idleCpu: (workers: number) => `${formatValue(workers)} idle workers: ${SERVER_CPU}`,
@@ -228,7 +229,7 @@ function measureRareJob(run: Run, subjects: readonly Subject[]): Promise<void> {
   const title = `A job every ${gapMs / 1_000} s: client CPU, ms per job`;
   return withFleet(run, subjects, spec, (opened) =>
     atOnce(run, opened, title, async (subject) => {
-      await pace(subject, 1, gapMs);
+      await pace(subject, RARE.warmUpJobs, RARE.warmUpJobs * gapMs);
       for (let round = 0; round < RARE.jobs; round++) {
         const { clientCpuMs = 0, ...values } = await pace(subject, 1, gapMs);
         run.record(subject.system, title, round, { result: clientCpuMs, ...values });

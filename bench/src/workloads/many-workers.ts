@@ -32,15 +32,16 @@ export async function measureManyWorkers(run: Run): Promise<void> {
 
 async function sample(run: Run, system: System, limitMs: number): Promise<Measurements> {
   const monitors = new Map<number, NodeMonitor>();
-  const total = (figure: "polls" | "healthChecks" | "failedHealthChecks"): number =>
-    [...monitors.values()].reduce((sum, monitor) => sum + monitor[figure], 0);
+  const total = (figureOf: (monitor: NodeMonitor) => number): number =>
+    [...monitors.values()].reduce((sum, monitor) => sum + figureOf(monitor), 0);
+  const countPolls = (): number => total(({ polls }) => polls);
   try {
     const subject = await run.start(system);
     const { cluster, running } = subject;
     for (const { id, clientUrl } of cluster.nodes) monitors.set(id, new NodeMonitor(clientUrl));
     printProgress("starting the workers");
     const workers = await startWorkers(subject, run.scaled(WORKERS_PER_PROCESS));
-    const before = await waitForPolls(() => total("polls"), workers, limitMs);
+    const before = await waitForPolls(countPolls, workers, limitMs);
     const { residentMiB } = memoryOf(running.pids);
     // Polls wait at the leaders of their queues, so this node leads the queues of the most workers.
     const [victim, monitor] = [...monitors].reduce((a, b) => (b[1].polls > a[1].polls ? b : a));
@@ -48,7 +49,7 @@ async function sample(run: Run, system: System, limitMs: number): Promise<Measur
     const countElections = watchElections(cluster);
     monitor.stop();
     const [after] = await Promise.all([
-      waitForPolls(() => total("polls"), before.polls, limitMs),
+      waitForPolls(countPolls, before.polls, limitMs),
       cluster.kill(victim),
     ]);
     return {
@@ -56,8 +57,8 @@ async function sample(run: Run, system: System, limitMs: number): Promise<Measur
       pollsAfter: after.polls,
       ...(after.seconds !== undefined && { recoverySeconds: after.seconds }),
       elections: countElections().won,
-      healthChecks: total("healthChecks"),
-      failedHealthChecks: total("failedHealthChecks"),
+      healthChecks: total(({ health }) => health.checks),
+      failedHealthChecks: total(({ health }) => health.failures),
       residentBeforeMiB: residentMiB,
       ...memoryOf(running.pids),
     };

@@ -1,7 +1,7 @@
 /** The table of all workloads. bench/README.md describes them. */
 import { FEATURES } from "../loads/features.ts";
 import type { Workload } from "../workload.ts";
-import { compareFeatures, compareLoad, compareSqs } from "./comparisons.ts";
+import { compareFeatures, compareLoad, compareSqs, SQS_CLUSTERS } from "./comparisons.ts";
 import { FAULTS, measureFailover } from "./failover.ts";
 import { FLEET_CASES, FLEET_CHART, measureFleet } from "./fleet.ts";
 import { measureLoneJob } from "./lone-job.ts";
@@ -16,7 +16,6 @@ const THROUGHPUT = { perSecond: "Throughput, messages/s" };
 const MEMORY = { residentMiB: "Memory of the largest server, MiB" };
 const TOTAL_MEMORY = { anonymousMiB: "Memory of all servers, MiB" };
 const QUOTA = { throttledPercent: "Periods at the quota, %", loadPercent: "Load process busy, %" };
-const SHORT_SAMPLES = { warmUpSeconds: 10, samples: 6, seconds: 1 };
 
 /** All workloads, in the order in which they run and in which docs/benchmarks.md shows them. */
 export const WORKLOADS: readonly Workload[] = [
@@ -36,7 +35,7 @@ export const WORKLOADS: readonly Workload[] = [
     title: "64 callers, one message per call, 128 B",
     peers: QUEUE_PEERS,
     metrics: { ...THROUGHPUT, ...TOTAL_MEMORY },
-    timing: { ...SHORT_SAMPLES, warmUpSeconds: 16 },
+    timing: { warmUpSeconds: 16, samples: 6, seconds: 1 },
     measure: (run) => compareLoad(run, { kind: "single-messages" }),
   },
   {
@@ -52,15 +51,16 @@ export const WORKLOADS: readonly Workload[] = [
     title: "batched throughput, 128 B",
     peers: ["kafka"],
     metrics: { ...THROUGHPUT, ...TOTAL_MEMORY },
-    timing: SHORT_SAMPLES,
+    timing: { warmUpSeconds: 10, samples: 8, seconds: 2 },
     measure: (run) => compareLoad(run, { kind: "batches" }),
   },
   {
     name: "sqs",
     title: "64 callers, one message per SQS call, 128 B",
     peers: ["elasticmq"],
+    cases: SQS_CLUSTERS,
     metrics: { perSecond: "Throughput, calls/s", failedCalls: "Failed calls", ...TOTAL_MEMORY },
-    timing: SHORT_SAMPLES,
+    timing: { warmUpSeconds: 60, samples: 10, seconds: 1 },
     measure: (run) => compareSqs(run, { kind: "sqs", callers: 64 }),
   },
   {
@@ -107,6 +107,10 @@ export const WORKLOADS: readonly Workload[] = [
     cases: OVERLOADS,
     metrics: {
       successPercent: "Succeeded, % of the calls or of the capacity",
+      probes: "Probes",
+      failedProbes: "Failed probes",
+      workerPercent: "Another worker, % of its rate",
+      sendersPeakMiB: "Senders' peak memory, MiB",
       elections: "Elections",
       lostLeases: "Lost leases",
       burstSeconds: "Duration, s",

@@ -1,5 +1,6 @@
 /** KQueuey's clients in a fleet. Each knows all nodes, and finds the leader of its queue by itself. */
 import { createClient } from "@kqueuey/client";
+import { ensureDefaultQueue } from "../../default-queue.ts";
 import { connectKqueuey } from "../../drivers/kqueuey.ts";
 import type { Target } from "../../load-protocol.ts";
 import type { JobData } from "../application.ts";
@@ -11,7 +12,7 @@ export function kqueueyClients(target: Target, onError: (error: unknown) => void
   return {
     createQueues: async (names) => {
       const client = connectKqueuey(target);
-      for (const name of names) await client.ensureQueue(name);
+      for (const name of names) await ensureDefaultQueue(client, name);
       await client.close();
     },
     producer: (name) => {
