@@ -219,7 +219,7 @@ export const ERRORS: Readonly<Record<ErrorCode, ErrorSpec>> = {
     http: 429,
     rpc: "resource_exhausted",
     retryable: true,
-    doc: "The node is overloaded, or the backlog of a topic's subscription is full. Retry after the suggested delay; the client does this automatically.",
+    doc: "The node is overloaded, or the backlog of a topic's subscription is full. Retry after the suggested delay; the client does this automatically, unless it has refused a send itself because too many are waiting.",
   },
   STORAGE_FULL: {
     http: 507,

@@ -1,4 +1,4 @@
-/** Tests the size, the fairness and the states of a connection's send window. */
+/** Tests the size, the order and the states of a connection's send window. */
 import { expect, test } from "vitest";
 import { ManualTime } from "../testing/manual-time.ts";
 import { SendWindow, type WindowTicket } from "./send-window.ts";
@@ -17,7 +17,8 @@ function start() {
       return bytes;
     };
     const request = { flow, bytes, trim, onStalled: () => undefined };
-    const ticket = window.enter(request, () => sent.push(ticket));
+    const ticket = window.enter(request, () => ticket && sent.push(ticket));
+    if (ticket === undefined) throw new Error("the request has no ticket");
     if (ticket.state !== "waiting") sent.push(ticket);
     return ticket;
   };
@@ -47,24 +48,22 @@ test("requests beyond 4 MiB wait, and those of one flow start in their order", a
   expect(sent.map((ticket) => tickets.indexOf(ticket))).toEqual([1, 2, 3, 4, 5]);
 });
 
-test("a quiet flow waits for no backlog of another, and its small request does not wait at all", async () => {
-  const { fill, enter, serve } = start();
+test("a small request needs no ticket unless its flow is waiting", () => {
+  const { window, fill, enter } = start();
   fill("busy", 50);
-  expect(enter("small", 1_000).state).toBe("sent");
-  const quiet = enter("quiet", MIB / 2);
-  expect(quiet.state).toBe("waiting");
-  await serve(2, 1);
-  expect(quiet.state).toBe("sent");
+  const request = { flow: "quiet", bytes: 1_000, trim: () => 1_000, onStalled: () => undefined };
+  expect(window.enter(request, () => undefined)).toBeUndefined();
+  expect(enter("busy", 1_000).state).toBe("waiting");
 });
 
-test("quiet flows that keep arriving delay a bulk load by only a part of its own size", async () => {
-  const { fill, enter, serve } = start();
-  const last = fill("bulk", 24).at(-1);
-  for (let flow = 0; flow < 30; flow++) {
-    enter(String(flow));
-    await serve(1, 300);
-  }
-  expect(last?.state).not.toBe("waiting");
+test("while a slow node is silent, only one further request is sent in each period of a stall", async () => {
+  const { timers, sent, fill, answer } = start();
+  fill("first", 4);
+  await timers.advance(240);
+  answer([...sent]);
+  for (let flow = 0; flow < 50; flow++) fill(String(flow), 1);
+  await timers.advance(3_000);
+  expect(sent).toHaveLength(4 + 3);
 });
 
 test("the unanswered requests of one flow do not hold up the others, and admit no more of their own", async () => {
@@ -80,18 +79,18 @@ test("the window grows up to 64 MiB while a distant node responds without delay,
   const { timers, sent, fill, answer, serve } = start();
   fill("a", 1_000);
   const sizes: number[] = [];
-  for (let trip = 0; trip < 6; trip++) {
+  for (let trip = 0; trip < 15; trip++) {
     sizes.push(sent.length);
     await timers.advance(80);
     answer([...sent]);
   }
-  expect(sizes).toEqual([4, 8, 16, 32, 64, 64]);
+  expect([sizes[0], sizes[1], ...sizes.slice(-2)]).toEqual([4, 5, 64, 64]);
   await serve(200, 200);
-  expect(sent).toHaveLength(4);
+  expect(sent.length).toBeLessThanOrEqual(2);
 });
 
 test("a long backlog trims requests only after one has timed out, and only until it has ended", async () => {
-  const { window, sent, neededMs, fill, serve } = start();
+  const { timers, window, sent, neededMs, fill, serve } = start();
   const last = fill("a", 60).slice(-1);
   await serve(10, 200);
   expect(window.isCongested).toBe(false);
@@ -102,8 +101,12 @@ test("a long backlog trims requests only after one has timed out, and only until
     window.expire(ticket);
     window.leave(ticket);
   }
-  await serve(1, 200);
-  expect(neededMs.at(-1)).toBeGreaterThanOrEqual(1_600);
+  await serve(2, 200);
+  expect(neededMs.at(-1)).toBeGreaterThanOrEqual(400);
+  // A pause of the node does not end an overload.
+  await timers.advance(1_500);
+  await serve(2, 200);
+  expect(neededMs.at(-1)).toBeGreaterThanOrEqual(400);
   while (sent.length > 0) await serve(1, 200);
   fill("a", 60);
   await serve(40, 200);

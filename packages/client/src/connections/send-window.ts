@@ -2,23 +2,21 @@
  * Limits the bytes of the unanswered sends on one connection, so that an overload waits in the client and not in the
  * node. A node that is handed more work than fits into a timeout stores each send just after its sender has given up.
  *
- * - A *flow* is the requests for one queue, topic or partition. Requests start in the order of their arrival, but
- *   a quiet flow may pass a busy one. Passing is limited, because many quiet flows would make a bulk load time out.
+ * - A *flow* is the requests for one queue, topic or partition. Requests start in the order of their arrival, except
+ *   that a small request does not use the window at all, unless its flow is waiting for it.
  * - A request is *stalled* if it takes much longer than recent ones did, as it does in a Raft group without a quorum.
  *   The bytes of a flow with a stalled request count only against such flows, and do not delay the others.
  * - The window is *congested* once requests have waited for several seconds, while the node kept confirming others. It
- *   is *overloaded* once a request has then timed out. A burst that is stored in time never gets that far.
+ *   is *overloaded* once a request has then timed out, and until the backlog ends. A burst that is stored in time never
+ *   gets that far.
  */
 import type { Timers } from "../api/transport.ts";
 
-/** The window grows and shrinks between these sizes. */
-const WINDOW_BYTES_MIN = 4 * 2 ** 20;
-const WINDOW_BYTES_MAX = 64 * 2 ** 20;
-/** A request of up to this size may use twice the window, so that it rarely waits for large ones. */
+/** The last request that starts may exceed the window. */
+const WINDOW_BYTES = { min: 2 ** 18, first: 4 * 2 ** 20, max: 64 * 2 ** 20 };
+/** The limit on calls in flight bounds the bytes of the requests of up to this size. */
 const SMALL_REQUEST_BYTES = 16 * 2 ** 10;
-/** Quiet flows may pass busy ones with one window, and then with this many bytes for each byte that starts in order. */
-const PASSING_RATIO = 1 / 4;
-/** The window grows while responses take at most this much longer than they do without load. */
+/** The window grows while responses take at most this much longer than they do without load, and otherwise shrinks. */
 const QUEUEING_MS_MAX = 200;
 /** A request is stalled after twice the recent response time and this margin. */
 const STALL_MARGIN_MS = 250;
@@ -43,8 +41,6 @@ export interface WindowTicket {
   readonly window: SendWindow;
   readonly request: WindowRequest;
   readonly flow: Flow;
-  /** Later tickets have higher numbers. */
-  readonly number: number;
   readonly enteredMs: number;
   readonly start: () => void;
   state: "waiting" | "sent" | "stalled";
@@ -57,10 +53,9 @@ export interface WindowTicket {
 }
 
 interface Flow {
-  readonly waiting: WindowTicket[];
-  waitingBytes: number;
-  sentBytes: number;
+  waitingRequests: number;
   stalledRequests: number;
+  sentBytes: number;
 }
 
 /** The window of one connection. It holds a timer only while requests wait. */
@@ -68,21 +63,20 @@ export class SendWindow {
   readonly #timers: Timers;
   /** The flows that have a ticket. The limit on calls in flight bounds their number. */
   readonly #flows = new Map<string, Flow>();
+  /** The oldest ticket is first. */
+  readonly #waiting = new Set<WindowTicket>();
   readonly #sent = new Set<WindowTicket>();
-  #waitingCount = 0;
-  #limitBytes = WINDOW_BYTES_MIN;
+  #limitBytes = WINDOW_BYTES.first;
   #sentBytes = 0;
   /** The part of `#sentBytes` that belongs to flows with a stalled request. */
   #stalledBytes = 0;
-  #passingBytes = 0;
-  #tickets = 0;
   /** The recent response time. It rises at once and falls slowly. */
   #responseMs = 0;
   #unloadedResponseMs = Number.POSITIVE_INFINITY;
   #confirmedMs = Number.NEGATIVE_INFINITY;
   /** The first confirmation since which a flow without a stalled request has been waiting all the time. */
   #backlogSinceMs = Number.POSITIVE_INFINITY;
-  #hasTimedOut = false;
+  #isOverloaded = false;
   #isAdmitting = false;
   #cancelCheck: (() => void) | undefined;
 
@@ -91,6 +85,7 @@ export class SendWindow {
   }
 
   get isCongested(): boolean {
+    if (this.#isOverloaded) return true;
     return this.#confirmedMs - this.#backlogSinceMs >= CONGESTED_AFTER_MS && !this.#isSilent;
   }
 
@@ -102,84 +97,74 @@ export class SendWindow {
     return 2 * this.#responseMs + STALL_MARGIN_MS;
   }
 
-  /** Adds a request. If the ticket is waiting, `start` is called later, when the request may be sent. */
-  enter(request: WindowRequest, start: () => void): WindowTicket {
-    let flow = this.#flows.get(request.flow);
-    if (flow === undefined) {
-      flow = { waiting: [], waitingBytes: 0, sentBytes: 0, stalledRequests: 0 };
-      this.#flows.set(request.flow, flow);
-    }
+  /**
+   * Adds a request, or returns undefined if it needs no ticket. If the ticket is waiting, `start` is called later, when
+   * the request may be sent.
+   */
+  enter(request: WindowRequest, start: () => void): WindowTicket | undefined {
+    const { bytes } = request;
+    const flow = this.#flows.get(request.flow) ?? newFlow();
+    if (bytes <= SMALL_REQUEST_BYTES && flow.waitingRequests === 0) return undefined;
+    this.#flows.set(request.flow, flow);
     const ticket: WindowTicket = {
       window: this,
       request,
       flow,
-      number: this.#tickets++,
       enteredMs: this.#timers.nowMs(),
       start,
       state: "waiting",
-      bytes: request.bytes,
+      bytes,
       sentMs: 0,
       stallsAtMs: 0,
       wasAlone: false,
     };
-    if (flow.waiting.length === 0 && !this.#isAdmitting && this.#fits(ticket)) this.#send(ticket);
+    if (flow.waitingRequests === 0 && !this.#isAdmitting && this.#fits(flow)) this.#send(ticket);
     else {
-      flow.waiting.push(ticket);
-      flow.waitingBytes += ticket.bytes;
-      this.#waitingCount += 1;
+      this.#waiting.add(ticket);
+      flow.waitingRequests += 1;
       this.#cancelCheck ??= this.#timers.schedule(STALL_CHECK_MS, this.#checkStalls);
     }
     return ticket;
   }
 
   /** Records that the node has answered a request with its results. */
-  confirm(ticket: WindowTicket): void {
+  confirm({ sentMs, stallsAtMs, wasAlone, bytes }: WindowTicket): void {
     const nowMs = this.#timers.nowMs();
-    const tookMs = nowMs - ticket.sentMs;
-    if (this.#isSilent) this.#endBacklog();
+    const tookMs = nowMs - sentMs;
+    if (this.#isSilent && !this.#isOverloaded) this.#endBacklog();
     this.#confirmedMs = nowMs;
     // The length of an outage says nothing about the node's speed.
-    const sampleMs = Math.min(tookMs, ticket.stallsAtMs - ticket.sentMs);
-    this.#responseMs = Math.max(sampleMs, this.#responseMs * 0.9);
-    if (ticket.wasAlone || tookMs < this.#unloadedResponseMs) this.#unloadedResponseMs = tookMs;
-    if (tookMs > this.#unloadedResponseMs + QUEUEING_MS_MAX)
-      this.#limitBytes = Math.max(WINDOW_BYTES_MIN, this.#limitBytes - ticket.bytes / 2);
-    else if (this.#waitingCount > 0)
-      this.#limitBytes = Math.min(WINDOW_BYTES_MAX, this.#limitBytes + ticket.bytes);
-    if (this.#waitingCount > 0) this.#backlogSinceMs = Math.min(this.#backlogSinceMs, nowMs);
+    this.#responseMs = Math.max(Math.min(tookMs, stallsAtMs - sentMs), this.#responseMs * 0.98);
+    if (wasAlone || tookMs < this.#unloadedResponseMs) this.#unloadedResponseMs = tookMs;
+    if (tookMs > this.#unloadedResponseMs + QUEUEING_MS_MAX) {
+      const usedBytes = Math.min(this.#limitBytes, this.#sentBytes);
+      this.#limitBytes = Math.max(WINDOW_BYTES.min, usedBytes - bytes / 2);
+    } else if (this.#waiting.size > 0)
+      this.#limitBytes = Math.min(WINDOW_BYTES.max, this.#limitBytes + bytes / 4);
+    if (this.#waiting.size > 0) this.#backlogSinceMs = Math.min(this.#backlogSinceMs, nowMs);
   }
 
   /** Records that the call of a request has timed out. */
   expire(ticket: WindowTicket): void {
+    if (ticket.flow.stalledRequests > 0) return;
     // A timeout that is shorter than the response time would also have ended without a backlog.
     const hasWaited = this.#timers.nowMs() - ticket.enteredMs >= this.#responseMs;
-    if (ticket.flow.stalledRequests > 0) return;
-    this.#hasTimedOut ||= hasWaited && this.isCongested;
+    this.#isOverloaded ||= hasWaited && this.isCongested;
     if (ticket.state === "waiting") this.#trim(ticket);
   }
 
   /** Removes a request, whether it is waiting or was sent. Every ticket must leave once. */
   leave(ticket: WindowTicket): void {
     const { flow } = ticket;
-    if (ticket.state === "waiting") this.#endWait(ticket);
-    else {
-      this.#sent.delete(ticket);
+    if (this.#waiting.delete(ticket)) flow.waitingRequests -= 1;
+    if (this.#sent.delete(ticket))
       this.#count(flow, -ticket.bytes, ticket.state === "stalled" ? -1 : 0);
-    }
-    if (flow.waiting.length === 0 && flow.sentBytes === 0) this.#flows.delete(ticket.request.flow);
+    if (flow.waitingRequests === 0 && flow.sentBytes === 0) this.#flows.delete(ticket.request.flow);
     if (this.#cancelCheck !== undefined) this.#admit();
   }
 
-  #endWait(ticket: WindowTicket): void {
-    const { flow } = ticket;
-    flow.waiting.splice(flow.waiting.indexOf(ticket), 1);
-    flow.waitingBytes -= ticket.bytes;
-    this.#waitingCount -= 1;
-  }
-
-  #fits({ flow, bytes }: WindowTicket): boolean {
-    const usedBytes = this.#sentBytes - (flow.stalledRequests > 0 ? 0 : this.#stalledBytes);
-    return usedBytes < this.#limitBytes * (bytes <= SMALL_REQUEST_BYTES ? 2 : 1);
+  #fits({ stalledRequests }: Flow): boolean {
+    return this.#sentBytes - (stalledRequests > 0 ? 0 : this.#stalledBytes) < this.#limitBytes;
   }
 
   #send(ticket: WindowTicket): void {
@@ -207,6 +192,8 @@ export class SendWindow {
       ticket.state = "stalled";
       this.#count(ticket.flow, 0, 1);
       ticket.request.onStalled();
+      // A slow node may only have paused, and a full window for each further flow would then bury it.
+      if (this.#responseMs > QUEUEING_MS_MAX) this.#limitBytes = WINDOW_BYTES.min;
     }
     this.#cancelCheck = this.#timers.schedule(STALL_CHECK_MS, this.#checkStalls);
     this.#admit();
@@ -216,58 +203,40 @@ export class SendWindow {
     // A request that starts may leave at once, so loop instead of recursing.
     if (this.#isAdmitting) return;
     this.#isAdmitting = true;
+    let hasBacklog = false;
     try {
-      for (let ticket = this.#next(); ticket !== undefined; ticket = this.#next()) {
-        this.#endWait(ticket);
-        ticket.bytes = this.#trim(ticket);
-        this.#send(ticket);
-        ticket.start();
+      for (const ticket of this.#waiting) {
+        if (this.#fits(ticket.flow)) this.#start(ticket);
+        else hasBacklog = ticket.flow.stalledRequests === 0;
+        if (hasBacklog) break;
       }
     } finally {
       this.#isAdmitting = false;
     }
-    if (!this.#hasBacklog()) this.#endBacklog();
-    if (this.#waitingCount > 0) return;
+    if (!hasBacklog) this.#endBacklog();
+    if (this.#waiting.size > 0) return;
     this.#cancelCheck?.();
     this.#cancelCheck = undefined;
   }
 
-  /** Chooses among the requests that are first in their flow and fit. */
-  #next(): WindowTicket | undefined {
-    let oldest: WindowTicket | undefined;
-    let quietest: WindowTicket | undefined;
-    for (const flow of this.#flows.values()) {
-      const first = flow.waiting[0];
-      if (first === undefined || !this.#fits(first)) continue;
-      if (oldest === undefined || first.number < oldest.number) oldest = first;
-      if (quietest === undefined || loadOf(flow) < loadOf(quietest.flow)) quietest = first;
-    }
-    if (oldest === undefined || quietest === undefined) return undefined;
-    if (this.#passingBytes < WINDOW_BYTES_MIN && 2 * loadOf(quietest.flow) < loadOf(oldest.flow)) {
-      this.#passingBytes += quietest.bytes;
-      return quietest;
-    }
-    this.#passingBytes = Math.max(0, this.#passingBytes - oldest.bytes * PASSING_RATIO);
-    return oldest;
+  #start(ticket: WindowTicket): void {
+    this.#waiting.delete(ticket);
+    ticket.flow.waitingRequests -= 1;
+    ticket.bytes = this.#trim(ticket);
+    this.#send(ticket);
+    ticket.start();
   }
 
   #trim(ticket: WindowTicket): number {
-    const isOverloaded = this.#hasTimedOut && this.isCongested;
-    return ticket.request.trim(isOverloaded ? 2 * this.#responseMs : 0);
-  }
-
-  #hasBacklog(): boolean {
-    for (const { waiting, stalledRequests } of this.#flows.values())
-      if (waiting.length > 0 && stalledRequests === 0) return true;
-    return false;
+    return ticket.request.trim(this.#isOverloaded ? 2 * this.#responseMs : 0);
   }
 
   #endBacklog(): void {
     this.#backlogSinceMs = Number.POSITIVE_INFINITY;
-    this.#hasTimedOut = false;
+    this.#isOverloaded = false;
   }
 }
 
-function loadOf({ waitingBytes, sentBytes }: Flow): number {
-  return waitingBytes + sentBytes;
+function newFlow(): Flow {
+  return { waitingRequests: 0, stalledRequests: 0, sentBytes: 0 };
 }

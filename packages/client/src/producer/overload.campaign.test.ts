@@ -82,7 +82,7 @@ test("at three times the capacity, the excess is refused and not stored, and a q
   const last = flood(24);
   flooded.push(...last);
   await cluster.advance(1);
-  expect(await Promise.race([...last, "waiting"])).toBe("THROTTLED");
+  expect(await Promise.race([...last, Promise.resolve("waiting")])).toBe("THROTTLED");
   await cluster.advance(TIMEOUT_MS + 5_000);
   const { ok = 0, THROTTLED = 0, DEADLINE_EXCEEDED = 0 } = await count(flooded);
   expect(ok).toBeGreaterThan(360);

@@ -335,7 +335,7 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     if (isExempt) return true;
     send.onEnter(sendWindow);
     this.#ticket ??= sendWindow.enter(send, () => this.#attempt(undefined));
-    return this.#ticket.state !== "waiting";
+    return this.#ticket?.state !== "waiting";
   }
 
   #leaveWindow(): void {
@@ -421,6 +421,16 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     this.#id = undefined;
     if (id === undefined || connection === undefined) {
       late?.(undefined);
+      return;
+    }
+    const ticket = this.#ticket;
+    if (ticket !== undefined) {
+      // The node still has to process the send, so it occupies the window until the node has answered it.
+      this.#ticket = undefined;
+      connection.cancel(id, (end) => {
+        if (!(end instanceof KQueueyError)) ticket.window.confirm(ticket);
+        ticket.window.leave(ticket);
+      });
       return;
     }
     connection.cancel(

@@ -13,8 +13,8 @@ export const PATIENT_WAITS: WaitLimits = { waitMs: 60_000, burstMs: 60_000, over
 
 /** A leader stores one request per round trip to its followers, which makes about two per second. */
 const PEER_LATENCY_MS = 200;
-/** Each message is a request of its own, and 32 of them fill a window. */
-const MESSAGE_BYTES = 131_072;
+/** Each message is a request of its own, which is large enough to need the window. */
+const MESSAGE_BYTES = 20_000;
 const QUEUES = Array.from({ length: 12 }, (_, at) => `flood-${at}`);
 const QUIET_QUEUE = "quiet";
 const TIMEOUT_MS = 15_000;
