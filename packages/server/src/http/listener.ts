@@ -335,7 +335,7 @@ class HttpListener implements AdoptingListener {
 
   #onRequest(request: NodeRequest, response: NodeResponse): void {
     this.#pipelined.watch(request, response);
-    this.#gate.forget(request.socket);
+    this.#gate.onRequest(request.socket);
     const head = readHead(request);
     let route = findRoute(this.#routes, head);
     const limit = this.#options.connectionLimit;
@@ -364,7 +364,7 @@ class HttpListener implements AdoptingListener {
   /** An HTTP/2 connection carries other calls beside its sends, so the gate leaves it to its limit on streams. */
   #countSend({ httpVersionMajor, socket }: NodeRequest, response: NodeResponse): void {
     if (httpVersionMajor !== 1 || isGone(response)) return;
-    this.#gate.onSend();
+    this.#gate.onSend(socket);
     response.once("close", () => this.#gate.onAnswered(socket));
   }
 

@@ -105,14 +105,19 @@ async function startNode(): Promise<string> {
 test("a consumer that shares the senders' connection pool deletes its message within the lease", async () => {
   const endpoint = await startNode();
   const senders = watchSenders();
-  const sqs = new SQS({
-    endpoint,
-    region: "us-east-1",
-    credentials: { accessKeyId: "test", secretAccessKey: "test" },
-    requestHandler: { httpAgent: new Agent({ keepAlive: true, maxSockets: 1 }) },
-  });
-  onTestFinished(() => sqs.destroy());
-  const { QueueUrl } = await sqs.createQueue({ QueueName: "jobs" });
+  const newClient = (): SQS => {
+    const client = new SQS({
+      endpoint,
+      region: "us-east-1",
+      credentials: { accessKeyId: "test", secretAccessKey: "test" },
+      requestHandler: { httpAgent: new Agent({ keepAlive: true, maxSockets: 1 }) },
+    });
+    onTestFinished(() => client.destroy());
+    return client;
+  };
+  // The two clients stand for two connections of one pool, of which `sqs` has carried only sends so far.
+  const [sqs, other] = [newClient(), newClient()];
+  const { QueueUrl } = await other.createQueue({ QueueName: "jobs" });
   // A native send counts as unanswered while its body is incomplete.
   const head = `POST /kqueuey.v1.QueueService/Send HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 2\r\n\r\n`;
   const onSend = vi.spyOn(ReadGate.prototype, "onSend");
@@ -122,7 +127,7 @@ test("a consumer that shares the senders' connection pool deletes its message wi
   await until(() => onSend.mock.calls.length === UNANSWERED_SENDS_MAX);
 
   await sqs.sendMessage({ QueueUrl, MessageBody: "job" });
-  const { Messages = [] } = await sqs.receiveMessage({ QueueUrl });
+  const { Messages = [] } = await other.receiveMessage({ QueueUrl });
   await sqs.sendMessage({ QueueUrl, MessageBody: "later", DelaySeconds: 900 });
   await overloadUntil(() => senders().at(-1)?.isPaused() === true);
   // Unlike a deletion, an extension fails if the lease has expired.

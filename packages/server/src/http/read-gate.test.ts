@@ -6,6 +6,11 @@ import { PAUSE_MS, ReadGate, UNANSWERED_SENDS_MAX } from "./read-gate.ts";
 class Connection {
   isIdle = true;
   isPaused = false;
+  isClosed = false;
+
+  destroy(): void {
+    this.isClosed = true;
+  }
 
   pause(): void {
     this.isPaused = true;
@@ -14,6 +19,12 @@ class Connection {
   resume(): void {
     this.isPaused = false;
   }
+}
+
+function sendOnce(gate: ReadGate<Connection>, connection: Connection): void {
+  gate.onRequest(connection);
+  gate.onSend(connection);
+  gate.onAnswered(connection);
 }
 
 /** Creates a gate with `count` idle senders, and with `unanswered` sends on another connection. */
@@ -34,12 +45,12 @@ function setUp(count: number, unanswered = UNANSWERED_SENDS_MAX) {
     isIdle: ({ isIdle }) => isIdle,
   });
   const senders = Array.from({ length: count }, () => new Connection());
-  for (const sender of senders) {
-    gate.onSend();
-    gate.onAnswered(sender);
-  }
-  for (let left = unanswered; left > 0; left--) gate.onSend();
+  for (const sender of senders) sendOnce(gate, sender);
   const busy = Object.assign(new Connection(), { isIdle: false });
+  const send = (sends: number): void => {
+    for (let left = sends; left > 0; left--) gate.onSend(busy);
+  };
+  send(unanswered);
   /** Runs iterations of `ms` each. In every iteration, the timers run first, then `poll`, and then the yields. */
   const iterate = (
     times: number,
@@ -58,70 +69,102 @@ function setUp(count: number, unanswered = UNANSWERED_SENDS_MAX) {
     for (let left = sends; left > 0; left--) gate.onAnswered(busy);
   };
   const paused = (): number => senders.filter(({ isPaused }) => isPaused).length;
-  return { answer, clocks, gate, iterate, paused, senders, timers };
+  return { answer, clocks, gate, iterate, paused, send, senders, timers };
 }
 
-test("three slow iterations with many unanswered sends pause the idle senders", () => {
+test("a busy process whose sends need more than a second pauses the idle senders", () => {
   const { iterate, paused } = setUp(10);
-  iterate(2, 300);
+  iterate(1, 200);
   expect(paused()).toBe(0);
-  iterate(1, 300);
+  iterate(1, 100);
   expect(paused()).toBe(10);
 });
 
-test("many unanswered sends pause nothing while only single iterations are slow", () => {
+test("the gate engages within an iteration that keeps reading sends", () => {
+  const { clocks, paused, send } = setUp(10);
+  clocks.nowMs += 300;
+  send(1);
+  expect(paused()).toBe(10);
+});
+
+test("many unanswered sends pause nothing while each of them is answered within a second", () => {
+  const { answer, iterate, paused, send } = setUp(10, 2_000);
+  const poll = (): void => {
+    answer(400);
+    send(400);
+    expect(paused()).toBe(0);
+  };
+  iterate(100, 100, { poll });
+});
+
+test("a process that waits for a quorum pauses nothing", () => {
   const { iterate, paused } = setUp(10);
-  for (let round = 0; round < 10; round++) {
-    iterate(1, 5_000);
-    iterate(5, 100, { poll: () => expect(paused()).toBe(0) });
-  }
+  iterate(500, 20, { idleMs: 15, poll: () => expect(paused()).toBe(0) });
 });
 
-test("below the limit of unanswered sends, the gate runs no timer", () => {
-  expect(setUp(10, UNANSWERED_SENDS_MAX - 1).timers).toEqual([]);
+test("with few unanswered sends, the gate runs no timer", () => {
+  expect(setUp(10, UNANSWERED_SENDS_MAX / 2 - 1).timers).toEqual([]);
 });
 
-test("a connection that is busy, or whose latest request was no send, is not paused", () => {
+test("a connection that is busy, or that has ever carried another call than a send, is not paused", () => {
   const { gate, iterate, senders } = setUp(3);
   for (const sender of senders.slice(0, 1)) sender.isIdle = false;
-  for (const sender of senders.slice(1, 2)) gate.forget(sender);
-  iterate(3, 300);
+  for (const shared of senders.slice(1, 2)) {
+    gate.onRequest(shared);
+    sendOnce(gate, shared);
+  }
+  iterate(1, 300);
   expect(senders.map(({ isPaused }) => isPaused)).toEqual([false, false, true]);
 });
 
 test("once half of the sends are answered, the newest connections are resumed first", () => {
   const { answer, iterate, senders } = setUp(3);
-  iterate(3, 300);
+  iterate(1, 300);
   answer(UNANSWERED_SENDS_MAX / 2 + 1);
   iterate(1, 20);
   expect(senders.map(({ isPaused }) => isPaused)).toEqual([true, true, false]);
 });
 
 test("under a lasting overload, every connection is read within the longest pause, a few at a time", () => {
-  const { clocks, gate, iterate, paused, senders } = setUp(1_000);
-  iterate(3, 300);
+  const { clocks, iterate, paused, send, senders } = setUp(500);
+  iterate(1, 300);
   const readMs = new Map(senders.map((sender) => [sender, clocks.nowMs]));
   const poll = (): void => {
-    gate.onSend();
-    expect(paused()).toBeGreaterThan(900);
+    send(1);
+    expect(paused()).toBeGreaterThan(450);
     for (const sender of senders) if (!sender.isPaused) readMs.set(sender, clocks.nowMs);
     expect(clocks.nowMs - Math.min(...readMs.values())).toBeLessThan(PAUSE_MS.max);
   };
   iterate(600, 50, { poll });
+  expect(senders.filter(({ isClosed }) => isClosed)).toEqual([]);
 });
 
-test("when the process has time to spare, as during a quorum loss, all connections are resumed", () => {
-  const { gate, iterate, paused } = setUp(100);
-  iterate(3, 300);
-  iterate(50, 20, { idleMs: 15 });
-  gate.onSend();
+test("the connections that there is no time to read are closed after the longest pause", () => {
+  const { iterate, senders } = setUp(500);
+  const closed = (): number => senders.filter(({ isClosed }) => isClosed).length;
+  iterate(1, 500);
+  iterate(9, 500);
+  expect(closed()).toBe(0);
+  iterate(1, 500);
+  expect(closed()).toBe(256);
+  iterate(1, 500);
+  expect(senders.filter(({ isPaused, isClosed }) => isPaused && !isClosed).length).toBeLessThan(
+    100,
+  );
+});
+
+test("when the process has time to spare again, all connections are resumed", () => {
+  const { iterate, paused, send } = setUp(100);
+  iterate(1, 300);
+  iterate(20, 20, { idleMs: 15 });
+  send(1);
   expect(paused()).toBe(0);
 });
 
 test("a stopped gate resumes all connections and pauses no more", () => {
-  const { gate, iterate, paused, timers } = setUp(100);
-  iterate(3, 300);
+  const { gate, iterate, paused, send, timers } = setUp(100);
+  iterate(1, 300);
   expect(gate.stop()).toBe(true);
-  iterate(5, 300);
+  iterate(5, 300, { poll: () => send(1) });
   expect([paused(), timers.length]).toEqual([0, 0]);
 });

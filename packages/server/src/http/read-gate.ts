@@ -3,21 +3,23 @@
  * its request has been read. Under a severe overload, reading alone takes most of the time, and each event-loop
  * iteration reads what has arrived during the previous one, so the iterations grow until every caller times out.
  *
- * The gate *engages* when many sends are unanswered and the iterations stay slow. It then pauses connections whenever
- * too many sends are unanswered, and resumes the newest first, because their callers are the most likely to be still
- * waiting. It disengages when the process has time to spare, so a burst or a quorum loss pauses nothing.
+ * The gate *engages* when the process is busy and its unanswered sends need more than a second. It then pauses
+ * connections whenever too many sends are unanswered, and resumes the newest first, because their callers are the most
+ * likely to be still waiting. A quorum loss leaves the process idle, and so pauses nothing.
  *
  * Invariants:
- * - Only a connection whose latest request was a send is paused, and only between two requests.
- * - An SDK may use such a connection to acknowledge a message or extend its lease. A pause therefore ends with the
- *   first check after `PAUSE_MS.max`, and the connection is read before it can be paused again.
+ * - Only a connection that has carried nothing but sends is paused, and only between two requests.
+ * - An SDK may use such a connection next to acknowledge a message or extend its lease. A pause therefore ends after
+ *   `PAUSE_MS.max`. If there was no time to read the connection until then, it is closed, and the SDK retries.
  */
+import { NEW_WORK_WAITS } from "@kqueuey/base";
 import type { Host } from "../host/host-port.ts";
 
 /** The part of a socket that the gate uses. Node's HTTP server stops reading a socket that is paused. */
 export interface Pausable {
   pause(): unknown;
   resume(): unknown;
+  destroy(): unknown;
 }
 
 /** Dependencies of `ReadGate`. */
@@ -30,125 +32,138 @@ export interface ReadGateDeps<Connection> {
 }
 
 /** An engaged gate pauses connections from this many unanswered sends, and resumes them below half as many. */
-export const UNANSWERED_SENDS_MAX = 512;
-/** Pauses that the load does not end earlier are spread over this range. The default lease is 30 seconds. */
+export const UNANSWERED_SENDS_MAX = 256;
+/** From `min`, a few of the oldest pauses end in each check, whatever the load. The default lease is 30 seconds. */
 export const PAUSE_MS = { min: 3_000, max: 5_000 };
-/** The gate engages after this many consecutive iterations of at least this length. */
-const SLOW_ITERATIONS = { count: 3, ms: 250 };
-/** The gate disengages after a period of this length in which the event loop was idle for this share of the time. */
-const SPARE_TIME = { periodMs: 1_000, share: 1 / 2 };
+/** The gate engages or disengages at the end of each period of this length. */
+const PERIOD_MS = 250;
+/** A process is busy if its event loop was idle for less than this share of a period. */
+const IDLE_SHARE_MAX = 1 / 2;
 const CHECK_INTERVAL_MS = 20;
 const RESUMES_PER_CHECK = 16;
+const CLOSES_PER_CHECK = 256;
+
+/** The clocks at the start of a period, and the sends that have been answered since. */
+interface Period {
+  readonly sinceMs: number;
+  readonly idleMs: number;
+  answered: number;
+}
 
 /** Decides which connections of one listener are read. It runs no timer while few sends are unanswered. */
 export class ReadGate<Connection extends Pausable> {
   readonly #deps: ReadGateDeps<Connection>;
-  /** The connections that may be paused, in the order of their latest responses. */
+  /** The number of each connection's requests that were not sends. */
+  readonly #otherRequests = new WeakMap<Connection, number>();
+  /** The connections whose sends have been answered, in the order of their latest responses. */
   readonly #senders = new Set<Connection>();
   /** The oldest pause comes first. */
   readonly #paused: { readonly connection: Connection; readonly sinceMs: number }[] = [];
   /** The connections that have been resumed, until the event loop has polled them. */
   readonly #resumed = new Set<Connection>();
   #unanswered = 0;
-  #slowIterations = 0;
-  /** While the gate is engaged, the clocks at the start of the current period of `SPARE_TIME`. */
-  #engaged: { readonly sinceMs: number; readonly idleMs: number } | undefined;
-  #isCheckScheduled = false;
+  /** Set while the gate runs its checks. */
+  #period: Period | undefined;
+  #isEngaged = false;
   #isStopped = false;
 
   constructor(deps: ReadGateDeps<Connection>) {
     this.#deps = deps;
   }
 
-  /** Must be called when a connection starts any request, and when it closes. */
+  /** Must be called when a connection starts any request. */
+  onRequest(connection: Connection): void {
+    this.#countOtherRequests(connection, 1);
+    this.forget(connection);
+  }
+
+  /** Must be called when a connection closes. */
   forget(connection: Connection): void {
     this.#senders.delete(connection);
     this.#resumed.delete(connection);
   }
 
-  /** Counts a send until `onAnswered` is called for it. */
-  onSend(): void {
+  /** Must be called when a request turns out to be a send, which then counts until `onAnswered` is called for it. */
+  onSend(connection: Connection): void {
+    this.#countOtherRequests(connection, -1);
     this.#unanswered += 1;
-    if (this.#unanswered < UNANSWERED_SENDS_MAX) return;
-    if (this.#engaged !== undefined) this.#pauseSenders();
-    this.#scheduleCheck();
+    if (this.#unanswered < UNANSWERED_SENDS_MAX / 2 || this.#isStopped) return;
+    if (this.#period === undefined) {
+      this.#period = this.#newPeriod();
+      this.#scheduleCheck();
+    }
+    // The gate must be able to engage within an iteration, because that one may read thousands of requests.
+    this.#pauseIfOverloaded(this.#period);
   }
 
   /** Must be called when the response to a send has been written or abandoned. */
   onAnswered(connection: Connection): void {
     this.#unanswered -= 1;
-    if (this.#deps.isIdle(connection)) this.#senders.add(connection);
+    if (this.#period !== undefined) this.#period.answered += 1;
+    if (this.#otherRequests.get(connection) === 0 && this.#deps.isIdle(connection))
+      this.#senders.add(connection);
   }
 
   /** Resumes all connections and pauses no more. Returns whether any connection may have an unread request. */
   stop(): boolean {
     this.#isStopped = true;
-    this.#engaged = undefined;
     this.#resume(0, this.#paused.length);
     return this.#resumed.size > 0;
   }
 
-  #pauseSenders(): void {
-    if (this.#senders.size === 0) return;
-    const sinceMs = this.#deps.host.monotonicMs();
+  #countOtherRequests(connection: Connection, change: number): void {
+    this.#otherRequests.set(connection, (this.#otherRequests.get(connection) ?? 0) + change);
+  }
+
+  #newPeriod(): Period {
+    return { sinceMs: this.#deps.host.monotonicMs(), idleMs: this.#deps.idleMs(), answered: 0 };
+  }
+
+  #pauseIfOverloaded({ sinceMs, idleMs, answered }: Period): void {
+    const nowMs = this.#deps.host.monotonicMs();
+    const lengthMs = nowMs - sinceMs;
+    if (lengthMs >= PERIOD_MS) {
+      this.#period = this.#newPeriod();
+      const isBusy = this.#period.idleMs - idleMs < lengthMs * IDLE_SHARE_MAX;
+      const isSlow = this.#unanswered * lengthMs > answered * NEW_WORK_WAITS.waitMs;
+      this.#isEngaged = isBusy && (isSlow || this.#paused.length > 0);
+    }
+    if (!this.#isEngaged || this.#unanswered < UNANSWERED_SENDS_MAX) return;
     for (const connection of this.#senders) {
       if (!this.#deps.isIdle(connection)) continue;
       connection.pause();
-      this.#paused.push({ connection, sinceMs });
+      this.#paused.push({ connection, sinceMs: nowMs });
     }
     this.#senders.clear();
   }
 
-  /** Timers fire between iterations, so the delay of this one measures the length of a slow iteration. */
   #scheduleCheck(): void {
-    if (this.#isCheckScheduled) return;
-    this.#isCheckScheduled = true;
-    const { host } = this.#deps;
-    const scheduledMs = host.monotonicMs();
-    host.after(CHECK_INTERVAL_MS, () => {
-      this.#isCheckScheduled = false;
-      const nowMs = host.monotonicMs();
-      if (!this.#isStopped) this.#check(nowMs, nowMs - scheduledMs);
-    });
+    this.#deps.host.after(CHECK_INTERVAL_MS, this.#check);
   }
 
-  #check(nowMs: number, elapsedMs: number): void {
-    this.#updateEngagement(nowMs, elapsedMs);
-    const isFull = this.#unanswered >= UNANSWERED_SENDS_MAX;
-    if (this.#engaged !== undefined && isFull) this.#pauseSenders();
-    this.#resume(0, this.#countExpiring(nowMs, elapsedMs));
-    const room = Math.min(RESUMES_PER_CHECK, UNANSWERED_SENDS_MAX / 2 - this.#unanswered);
-    const count = this.#engaged === undefined ? this.#paused.length : room;
+  readonly #check = (): void => {
+    if (this.#isStopped || this.#period === undefined) return;
+    this.#pauseIfOverloaded(this.#period);
+    const expired = this.#paused.splice(0, this.#countOlder(PAUSE_MS.max, CLOSES_PER_CHECK));
+    for (const { connection } of expired) connection.destroy();
+    this.#resume(0, this.#countOlder(PAUSE_MS.min, RESUMES_PER_CHECK));
+    const room = UNANSWERED_SENDS_MAX / 2 - this.#unanswered;
+    const count = this.#isEngaged ? Math.min(RESUMES_PER_CHECK, room) : 4 * RESUMES_PER_CHECK;
     if (count > 0) this.#resume(-count, count);
     if (this.#resumed.size > 0) this.#deps.host.yield(this.#afterPoll);
-    if (isFull || this.#slowIterations > 0 || this.#engaged !== undefined) this.#scheduleCheck();
-  }
+    if (room <= 0 || this.#isEngaged || this.#paused.length > 0) this.#scheduleCheck();
+    else this.#period = undefined;
+  };
 
   readonly #afterPoll = (): void => {
     for (const connection of this.#resumed) this.#senders.add(connection);
     this.#resumed.clear();
   };
 
-  #updateEngagement(nowMs: number, elapsedMs: number): void {
-    this.#slowIterations = elapsedMs >= SLOW_ITERATIONS.ms ? this.#slowIterations + 1 : 0;
-    const idleMs = this.#deps.idleMs();
-    const period = this.#engaged;
-    if (this.#slowIterations >= SLOW_ITERATIONS.count) {
-      this.#engaged = { sinceMs: nowMs, idleMs };
-    } else if (period !== undefined && nowMs - period.sinceMs >= SPARE_TIME.periodMs) {
-      const hasSpareTime = idleMs - period.idleMs >= (nowMs - period.sinceMs) * SPARE_TIME.share;
-      this.#engaged = hasSpareTime ? undefined : { sinceMs: nowMs, idleMs };
-    }
-  }
-
-  /** Returns how many of the oldest pauses end now. Ending thousands at their deadline would block the event loop. */
-  #countExpiring(nowMs: number, elapsedMs: number): number {
-    let count = 0;
-    for (const { sinceMs } of this.#paused) {
-      if (nowMs - sinceMs < PAUSE_MS.min) break;
-      count += elapsedMs / Math.max(elapsedMs, sinceMs + PAUSE_MS.max - nowMs);
-    }
-    return Math.ceil(count);
+  /** Counts the pauses that have lasted for `ms`, up to `countMax`. */
+  #countOlder(ms: number, countMax: number): number {
+    const beforeMs = this.#deps.host.monotonicMs() - ms;
+    return this.#paused.slice(0, countMax).filter(({ sinceMs }) => sinceMs <= beforeMs).length;
   }
 
   #resume(start: number, count: number): void {
