@@ -421,6 +421,7 @@ describe("tombstone", () => {
   });
 
   test("an ExtendRequest is encoded and decoded as by protobuf-es", () => {
+    const flag = fc.boolean();
     const entry = fc.record(
       {
         receiptHandle: text,
