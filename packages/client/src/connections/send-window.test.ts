@@ -79,12 +79,12 @@ test("the window grows up to 64 MiB while a distant node responds without delay,
   const { timers, sent, fill, answer, serve } = start();
   fill("a", 1_000);
   const sizes: number[] = [];
-  for (let trip = 0; trip < 15; trip++) {
+  for (let trip = 0; trip < 6; trip++) {
     sizes.push(sent.length);
     await timers.advance(80);
     answer([...sent]);
   }
-  expect([sizes[0], sizes[1], ...sizes.slice(-2)]).toEqual([4, 5, 64, 64]);
+  expect(sizes).toEqual([4, 8, 16, 32, 64, 64]);
   await serve(200, 200);
   expect(sent.length).toBeLessThanOrEqual(2);
 });

@@ -139,8 +139,11 @@ export class SendWindow {
     if (tookMs > this.#unloadedResponseMs + QUEUEING_MS_MAX) {
       const usedBytes = Math.min(this.#limitBytes, this.#sentBytes);
       this.#limitBytes = Math.max(WINDOW_BYTES.min, usedBytes - bytes / 2);
-    } else if (this.#waiting.size > 0)
-      this.#limitBytes = Math.min(WINDOW_BYTES.max, this.#limitBytes + bytes / 4);
+    } else if (this.#waiting.size > 0) {
+      // A congested window grows slowly, because each overshoot delays the calls of all other clients.
+      const addedBytes = this.isCongested ? bytes / 4 : bytes;
+      this.#limitBytes = Math.min(WINDOW_BYTES.max, this.#limitBytes + addedBytes);
+    }
     if (this.#waiting.size > 0) this.#backlogSinceMs = Math.min(this.#backlogSinceMs, nowMs);
   }
 
