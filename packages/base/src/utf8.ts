@@ -10,18 +10,7 @@ const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /** The UTF-8 bytes of `text`; a lone surrogate becomes U+FFFD. */
 export function encodeUtf8(text: string): Uint8Array {
-  return (text.length <= SHORT ? encodeAscii(text) : undefined) ?? encoder.encode(text);
-}
-
-/** V8 keeps an array of this size on its heap, whereas `TextEncoder` allocates memory even for an empty text. */
-function encodeAscii(text: string): Uint8Array | undefined {
-  const bytes = new Uint8Array(text.length);
-  for (let at = 0; at < text.length; at++) {
-    const code = text.charCodeAt(at);
-    if (code > 0x7f) return undefined;
-    bytes[at] = code;
-  }
-  return bytes;
+  return encoder.encode(text);
 }
 
 /** Decodes UTF-8 `bytes`. Returns undefined if they are not valid UTF-8. */

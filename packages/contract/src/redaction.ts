@@ -36,17 +36,10 @@ const SECRETS: readonly (readonly [RegExp, string])[] = [
   [/\b([sr]k_(?:live|test)_|gh[oprsu]_|github_pat_|glpat-|xox[abprs]-|eyJ)[\w.-]{16,}/g, "$1…"],
 ];
 
-/** Most texts have no secret, and one search for all patterns is much cheaper than a replacement for each. */
-const ANY_SECRET = new RegExp(
-  [URL_AFTER_SCHEME, ...SECRETS.map(([secret]) => secret)].map(({ source }) => source).join("|"),
-  "i",
-);
-
 /** Replaces the known forms of secrets with an ellipsis. The caller bounds the length of the text. */
 export function redact(text: string): string {
   // PHP escapes slashes in JSON, which would hide a URL.
   const unescaped = text.replaceAll(":\\/\\/", "://");
-  if (!ANY_SECRET.test(unescaped)) return unescaped;
   return SECRETS.reduce(
     (rest, [secret, replacement]) => rest.replace(secret, replacement),
     unescaped.replace(URL_AFTER_SCHEME, redactUrl),

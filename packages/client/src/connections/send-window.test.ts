@@ -90,8 +90,8 @@ test("the window grows up to 64 MiB while a distant node responds without delay,
 });
 
 test("a long backlog trims requests only after one has timed out, and only until it has ended", async () => {
-  const { timers, window, sent, neededMs, fill, serve } = start();
-  const last = fill("a", 60).slice(-1);
+  const { timers, window, sent, neededMs, enter, fill, serve } = start();
+  const last = Array.from({ length: 60 }, (_, flow) => enter(String(flow))).slice(-1);
   await serve(10, 200);
   expect(window.isCongested).toBe(false);
   await serve(30, 200);

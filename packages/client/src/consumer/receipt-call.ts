@@ -1,8 +1,9 @@
 /** Encodes the request for a batch of receipt operations, and decodes its response. */
 
+import { create, toBinary } from "@bufbuild/protobuf";
 import {
   decodeReceiptResponse,
-  encodeExtendRequest,
+  ExtendRequestSchema,
   encodeReleaseRequest,
   encodeTombstoneRequest,
   type HotIndexedReceiptResult,
@@ -93,10 +94,10 @@ function writeRequest(
     // The API accepts fractions of a millisecond, but the codecs accept only integers.
     case "extend": {
       const { worker = "", report, nowMs = 0 } = head.reporter?.forRenewal() ?? {};
-      encodeExtendRequest(writer, {
+      const request = create(ExtendRequestSchema, {
         ...head,
         worker,
-        report,
+        report: report && { ...report, uptimeMs: BigInt(report.uptimeMs) },
         entries: entries.map(
           ({ receipt, ms, progress, keepsDeadline, isClaim = false, isStopping = false, job }) => ({
             receiptHandle: handleOf(receipt),
@@ -112,6 +113,7 @@ function writeRequest(
           }),
         ),
       });
+      writer.raw(toBinary(ExtendRequestSchema, request));
       return;
     }
     case "release":

@@ -19,7 +19,6 @@ import {
 import { errorToDetail } from "../error-detail.ts";
 import { ERRORS, type ErrorCode, KQueueyError } from "../errors.ts";
 import {
-  ExtendRequestSchema,
   ReceiveRequestSchema,
   ReceiveResponseSchema,
   ReleaseRequestSchema,
@@ -29,7 +28,6 @@ import {
   TombstoneResponseSchema,
 } from "../gen/kqueuey/v1/queue_pb.ts";
 import type { HotAttribute } from "./attributes.ts";
-import { decodeExtendRequest, encodeExtendRequest } from "./extend.ts";
 import type { HotReceiptRun } from "./packed.ts";
 import {
   decodeReceiptResponse,
@@ -420,46 +418,6 @@ describe("tombstone", () => {
     );
   });
 
-  test("an ExtendRequest is encoded and decoded as by protobuf-es", () => {
-    const flag = fc.boolean();
-    const entry = fc.record(
-      {
-        receiptHandle: text,
-        keepDeadline: flag,
-        claim: flag,
-        stopping: flag,
-        visibilityTimeoutMs: u32,
-        progress: text,
-        runningMs: u32,
-      },
-      { requiredKeys: ["receiptHandle", "keepDeadline", "claim", "stopping"] },
-    );
-    const report = fc.record({ host: text, uptimeMs: u32, concurrency: u32, aborted: u32 });
-    const request = fc.record({
-      queue: text,
-      entries: fc.array(entry, { maxLength: 4 }),
-      omitSuccesses: flag,
-      report: fc.option(report, { nil: undefined }),
-      worker: text,
-      requestId: text,
-    });
-    fc.assert(
-      fc.property(request, (hot) => {
-        const expected = create(ExtendRequestSchema, {
-          ...hot,
-          entries: [...hot.entries],
-          report: hot.report && { ...hot.report, uptimeMs: BigInt(hot.report.uptimeMs) },
-        });
-        expectSame(
-          ExtendRequestSchema,
-          written(() => encodeExtendRequest(writer, hot)),
-          expected,
-        );
-        expect(decodeExtendRequest(toBinary(ExtendRequestSchema, expected))).toEqual(hot);
-      }),
-    );
-  });
-
   test("receipt responses round-trip between the hand-written and generated codecs", () => {
     const result: fc.Arbitrary<HotReceiptResult> = fc.oneof(
       fc.constant({ ok: true as const, effective: true as const }),
@@ -496,7 +454,6 @@ describe("random input", () => {
     ["SendResponse", decodeSendResponse, SendResponseSchema],
     ["ReceiveRequest", decodeReceiveRequest, ReceiveRequestSchema],
     ["ReceiveResponse", decodeReceiveResponse, ReceiveResponseSchema],
-    ["ExtendRequest", decodeExtendRequest, ExtendRequestSchema],
     ["ReleaseRequest", decodeReleaseRequest, ReleaseRequestSchema],
     ["TombstoneRequest", decodeTombstoneRequest, TombstoneRequestSchema],
     ["TombstoneResponse", decodeReceiptResponse, TombstoneResponseSchema],

@@ -132,6 +132,7 @@ describe("deferred acknowledgements", () => {
 
   test.each<[string, Kind]>([
     ["keeps a result", { job: { keepResultMs: 60_000 } }],
+    ["is in a queue with a limit per group", { attributes: { groupLimit: { inFlight: 2 } } }],
     ["counts towards a limit", { attributes: { limit: { inFlight: 2 } } }],
   ])("a job that %s is acknowledged as soon as it ends", async (_, kind) => {
     expect(await deferralOf(kind)).toBe(7);

@@ -3,7 +3,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { type DescMessage, fromBinary, toBinary } from "@bufbuild/protobuf";
 import {
-  decodeExtendRequest,
   decodeFrame,
   decodeReceiptResponse,
   decodeReceiveRequest,
@@ -12,7 +11,6 @@ import {
   decodeSendRequest,
   decodeSendResponse,
   decodeTombstoneRequest,
-  ExtendRequestSchema,
   KQueueyError,
   ReceiveRequestSchema,
   ReleaseRequestSchema,
@@ -32,7 +30,6 @@ const CODECS: readonly Codec[] = [
   { what: "send", schema: SendRequestSchema, decode: decodeSendRequest },
   { what: "receive", schema: ReceiveRequestSchema, decode: decodeReceiveRequest },
   { what: "tombstone", schema: TombstoneRequestSchema, decode: decodeTombstoneRequest },
-  { what: "extend", schema: ExtendRequestSchema, decode: decodeExtendRequest },
   { what: "release", schema: ReleaseRequestSchema, decode: decodeReleaseRequest },
   { what: "send response", schema: undefined, decode: decodeSendResponse },
   { what: "receive response", schema: undefined, decode: decodeReceiveResponse },

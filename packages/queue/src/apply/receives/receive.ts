@@ -13,6 +13,7 @@ import { countsOf } from "../../format/fan-in/child-counts.ts";
 import type { Key } from "../../format/keys.ts";
 import { KEY_WORDS } from "../../format/keys.ts";
 import { hasFanIn, type Job } from "../../format/messages/job-record.ts";
+import { hasLimits } from "../../format/queues/job-attributes.ts";
 import type { Core } from "../../state/core.ts";
 import { STEP } from "../../state/core.ts";
 import { envelopeOriginOf } from "../../state/pages/notifications.ts";
@@ -230,7 +231,7 @@ export function grantedOutcome(
 
 /** Whether the queue has a limit or a maximum length, so that the end of a job can make room for another. */
 function isBounded({ attributes: { jobs } }: QueueState): boolean {
-  return (jobs?.limit ?? jobs?.maxMessages) !== undefined;
+  return hasLimits(jobs) || jobs?.maxMessages !== undefined;
 }
 
 /** Adds the origins from which the node or edge that responds renders envelopes. */

@@ -64,7 +64,8 @@ export class ResultRecord extends TimedRecord implements TableRecord<ResultKey> 
     this.origin = origin;
     this.key = key;
     this.result = result;
-    const texts = encodeUtf8(result.progress + result.failure + (result.owner ?? "")).length;
+    const text = result.progress + result.failure + (result.owner ?? "");
+    const texts = text === "" ? 0 : encodeUtf8(text).length;
     const slotBytes = slot === undefined ? 0 : SLOT_BYTES + slot.length;
     const indexes = result.children?.failedIndexes;
     const countBytes = indexes ? CHILDREN_BYTES.counts + indexes.length * CHILDREN_BYTES.index : 0;

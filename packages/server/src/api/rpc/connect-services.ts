@@ -18,7 +18,6 @@ import { toConnectError } from "./connect-errors.ts";
 import { bindHandlers, HANDLERS } from "./handlers.ts";
 import { extend, publish, receive, release, send, tombstone } from "./message-calls.ts";
 import {
-  fromExtendRequest,
   fromReceiveRequest,
   fromSendRequest,
   fromTombstoneRequest,
@@ -179,7 +178,7 @@ function registerMessageMethods(router: ConnectRouter, broker: Broker, run: Run)
   );
   router.rpc(RPC.extend, (request, context) =>
     run(context, async (caller) => {
-      const results = await extend(broker, caller, fromExtendRequest(request));
+      const results = await extend(broker, caller, request);
       return { results: toReceiptResults(results, request.omitSuccesses) };
     }),
   );

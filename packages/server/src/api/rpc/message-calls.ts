@@ -1,12 +1,12 @@
 /**
  * The native API's message calls, independent of their transport: each validates its input and then calls the broker.
  * An error in the call as a whole is thrown. An error in one batch entry becomes that entry's result, and the other
- * entries proceed. All requests have the shape of the contract's hand-written codecs, which the broker also uses, so
- * the hot path copies nothing.
+ * entries proceed. All requests except extensions have the shape of the contract's hand-written codecs, which the
+ * broker also uses, so the hot path copies nothing.
  */
 
 import type {
-  HotExtendRequest,
+  ExtendRequest,
   HotReceiveRequest,
   HotReleaseRequest,
   HotSendRequest,
@@ -40,6 +40,7 @@ import { unpackBodies } from "../../broker/broker.ts";
 import { type Caller, checkRange, contextFor, topicContextFor } from "./caller.ts";
 import { validateId, validateMessage, withOptionalKey } from "./message-validation.ts";
 import { isValidMetadata } from "./metadata-validation.ts";
+import { fromWorkerReport } from "./proto-conversion.ts";
 
 const LIMITS: Limits = RELAXED_LIMITS;
 
@@ -208,10 +209,11 @@ export async function tombstone(
 export async function extend(
   broker: Broker,
   caller: Caller,
-  request: HotExtendRequest,
+  request: ExtendRequest,
 ): Promise<readonly ReceiptResult[]> {
-  const { queue, report } = request;
+  const { queue } = request;
   const context = contextFor(caller, queue, request.requestId);
+  const report = request.report && fromWorkerReport(request.report);
   if (report === undefined || request.entries.length > 0) checkBatchCount(request.entries.length);
   // The request id covers the entries as JSON, so the order of their properties must not change.
   const entries = request.entries.map((entry) => ({

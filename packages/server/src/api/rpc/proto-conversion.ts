@@ -11,11 +11,9 @@ import type {
   QueueAttributes as AttributesMessage,
   CreateQueueRequest,
   DescribeQueueResponseSchema,
-  ExtendRequest,
   Fairness as FairnessMessage,
   FifoAttributes as FifoMessage,
   HotAttribute,
-  HotExtendRequest,
   HotNewMessage,
   HotReceiveRequest,
   HotSendRequest,
@@ -141,14 +139,9 @@ export function fromReceiveRequest(request: ReceiveRequest): HotReceiveRequest {
 }
 
 /** Converts a WorkerReport to the plain type. */
-function fromWorkerReport(report: WorkerReport): HotWorkerReport {
+export function fromWorkerReport(report: WorkerReport): HotWorkerReport {
   const { host, uptimeMs, concurrency, aborted } = report;
   return { host, uptimeMs: Number(uptimeMs), concurrency, aborted };
-}
-
-/** Converts an ExtendRequest to the plain type. */
-export function fromExtendRequest(request: ExtendRequest): HotExtendRequest {
-  return { ...request, report: request.report && fromWorkerReport(request.report) };
 }
 
 /** Converts a TombstoneRequest to the plain type. Throws MALFORMED_REQUEST. */

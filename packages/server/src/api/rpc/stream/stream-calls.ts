@@ -1,18 +1,18 @@
 /**
  * Dispatches requests on the WebSocket stream: decodes the payload, makes the call and returns an encoder for the
- * response. The message calls use hand-written codecs (ADR 10), where extend and release share the tombstone response.
- * All other messages use the generated protobuf codecs.
+ * response. Send, receive and tombstone use hand-written codecs (ADR 10), and extend and release share the tombstone
+ * response. All other messages use the generated protobuf codecs.
  */
 import type { DescMethodUnary } from "@bufbuild/protobuf";
 import { create, isMessage, toBinary } from "@bufbuild/protobuf";
 import type { Frame, MessageMethod, MethodName, PartitionKey, WireWriter } from "@kqueuey/contract";
 import {
-  decodeExtendRequest,
   decodeMessage,
   decodeReceiveRequest,
   decodeReleaseRequest,
   decodeSendRequest,
   decodeTombstoneRequest,
+  ExtendRequestSchema,
   encodePacing,
   encodePackedMessages,
   encodePackedSendResponse,
@@ -111,7 +111,7 @@ function messageCalls(broker: Broker): Readonly<Record<MessageMethod, StreamCall
       );
     },
     async extend(caller, frame) {
-      const request = decodeExtendRequest(frame.bytes, frame.payloadStart);
+      const request = decodeMessage(ExtendRequestSchema, frame.bytes, frame.payloadStart);
       const results = await extend(broker, caller, request);
       const key = groupOfReceipt(request.entries[0]?.receiptHandle ?? "");
       return respondWith(request.queue, key, (writer) =>
