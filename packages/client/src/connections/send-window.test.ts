@@ -56,23 +56,59 @@ test("a small request needs no ticket unless its flow is waiting", () => {
   expect(enter("busy", 1_000).state).toBe("waiting");
 });
 
-test("while a slow node is silent, only one further request is sent in each period of a stall", async () => {
-  const { timers, sent, fill, answer } = start();
-  fill("first", 4);
-  await timers.advance(240);
-  answer([...sent]);
-  for (let flow = 0; flow < 50; flow++) fill(String(flow), 1);
-  await timers.advance(3_000);
-  expect(sent).toHaveLength(4 + 3);
+test("a quiet flow passes a backlog, but only with every second start", async () => {
+  const { fill, enter, serve } = start();
+  const bulk = fill("bulk", 24);
+  const quiet = Array.from({ length: 30 }, (_, flow) => enter(String(flow)));
+  const started = (tickets: WindowTicket[]) => tickets.filter(({ state }) => state !== "waiting");
+  await serve(1, 1);
+  expect(started(quiet)).toHaveLength(1);
+  await serve(9, 1);
+  expect([started(bulk).length, started(quiet).length]).toEqual([4 + 10, 10]);
 });
 
-test("the unanswered requests of one flow do not hold up the others, and admit no more of their own", async () => {
+test("while a node that was behind is silent, only one further request is sent in each period of a stall", async () => {
+  const { timers, sent, fill, enter, serve } = start();
+  fill("first", 4);
+  await serve(1, 1);
+  await serve(3, 100);
+  for (let flow = 0; flow < 50; flow++) enter(String(flow));
+  await timers.advance(3_000);
+  expect(sent).toHaveLength(4);
+});
+
+test("hundreds of unavailable flows hold up the others for only a few periods of a stall", async () => {
+  const { timers, fill, enter } = start();
+  for (let flow = 0; flow < 100; flow++) enter(String(flow));
+  const healthy = fill("healthy", 4);
+  await timers.advance(1_500);
+  expect(healthy.map(({ state }) => state)).not.toContain("waiting");
+});
+
+test("after the node has become slower for another reason, the window grows again", async () => {
+  const { timers, sent, enter, answer } = start();
+  const sizes: number[] = [];
+  // Fifty callers each send again when they have their response, and responses arrive one at a time.
+  for (let flow = 0; flow < 50; flow++) enter(String(flow), 50_000);
+  for (let trip = 0; trip < 20; trip++) {
+    await timers.advance(trip === 0 ? 5 : 240);
+    for (const ticket of [...sent]) {
+      answer([ticket]);
+      enter(ticket.request.flow, 50_000);
+    }
+    sizes.push(sent.length);
+  }
+  expect(Math.min(...sizes)).toBeLessThan(10);
+  expect(sizes.at(-1)).toBe(50);
+});
+
+test("the unanswered requests of one flow do not hold up the others, and admit few more of their own", async () => {
   const { timers, sent, fill } = start();
-  fill("unavailable", 8);
+  fill("unavailable", 20);
   const healthy = fill("healthy", 4);
   await timers.advance(300);
   expect(healthy.map(({ state }) => state)).toEqual(["sent", "sent", "sent", "sent"]);
-  expect(sent).toHaveLength(8);
+  expect(sent.length).toBeLessThanOrEqual(12);
 });
 
 test("the window grows up to 64 MiB while a distant node responds without delay, and shrinks when it queues", async () => {

@@ -2,8 +2,9 @@
  * Limits the bytes of the unanswered sends on one connection, so that an overload waits in the client and not in the
  * node. A node that is handed more work than fits into a timeout stores each send just after its sender has given up.
  *
- * - A *flow* is the requests for one queue, topic or partition. Requests start in the order of their arrival, except
- *   that a small request does not use the window at all, unless its flow is waiting for it.
+ * - A *flow* is the requests for one queue, topic or partition. Requests start in the order of their arrival, with two
+ *   exceptions for a flow that has no waiting request. Its small requests do not use the window at all, and a larger
+ *   one may pass the others. Only every second start passes, because many quiet flows could starve a bulk load.
  * - A request is *stalled* if it takes much longer than recent ones did, as it does in a Raft group without a quorum.
  *   The bytes of a flow with a stalled request count only against such flows, and do not delay the others.
  * - The window is *congested* once requests have waited for several seconds, while the node kept confirming others. It
@@ -48,8 +49,10 @@ export interface WindowTicket {
   bytes: number;
   sentMs: number;
   stallsAtMs: number;
-  /** Whether no other request was unanswered when this one was sent. */
-  wasAlone: boolean;
+  /** Whether the flow had no other request when this one arrived. */
+  readonly isQuiet: boolean;
+  /** Whether the request was sent alone or through the smallest window, so that its own backlog did not delay it. */
+  showsUnloadedTime: boolean;
 }
 
 interface Flow {
@@ -78,6 +81,7 @@ export class SendWindow {
   #backlogSinceMs = Number.POSITIVE_INFINITY;
   #isOverloaded = false;
   #isAdmitting = false;
+  #mayPass = true;
   #cancelCheck: (() => void) | undefined;
 
   constructor(timers: Timers) {
@@ -116,7 +120,8 @@ export class SendWindow {
       bytes,
       sentMs: 0,
       stallsAtMs: 0,
-      wasAlone: false,
+      isQuiet: flow.waitingRequests === 0 && flow.sentBytes === 0,
+      showsUnloadedTime: false,
     };
     if (flow.waitingRequests === 0 && !this.#isAdmitting && this.#fits(flow)) this.#send(ticket);
     else {
@@ -128,14 +133,14 @@ export class SendWindow {
   }
 
   /** Records that the node has answered a request with its results. */
-  confirm({ sentMs, stallsAtMs, wasAlone, bytes }: WindowTicket): void {
+  confirm({ sentMs, stallsAtMs, showsUnloadedTime, bytes }: WindowTicket): void {
     const nowMs = this.#timers.nowMs();
     const tookMs = nowMs - sentMs;
     if (this.#isSilent && !this.#isOverloaded) this.#endBacklog();
     this.#confirmedMs = nowMs;
     // The length of an outage says nothing about the node's speed.
     this.#responseMs = Math.max(Math.min(tookMs, stallsAtMs - sentMs), this.#responseMs * 0.98);
-    if (wasAlone || tookMs < this.#unloadedResponseMs) this.#unloadedResponseMs = tookMs;
+    if (showsUnloadedTime || tookMs < this.#unloadedResponseMs) this.#unloadedResponseMs = tookMs;
     if (tookMs > this.#unloadedResponseMs + QUEUEING_MS_MAX) {
       const usedBytes = Math.min(this.#limitBytes, this.#sentBytes);
       this.#limitBytes = Math.max(WINDOW_BYTES.min, usedBytes - bytes / 2);
@@ -174,7 +179,7 @@ export class SendWindow {
     ticket.state = "sent";
     ticket.sentMs = this.#timers.nowMs();
     ticket.stallsAtMs = ticket.sentMs + this.#stallMs;
-    ticket.wasAlone = this.#sent.size === 0;
+    ticket.showsUnloadedTime = this.#sent.size === 0 || this.#limitBytes === WINDOW_BYTES.min;
     this.#sent.add(ticket);
     this.#count(ticket.flow, ticket.bytes, 0);
   }
@@ -189,14 +194,20 @@ export class SendWindow {
 
   readonly #checkStalls = (): void => {
     const nowMs = this.#timers.nowMs();
+    const stalledBytes = this.#stalledBytes;
     for (const ticket of this.#sent) {
       const stallsAtMs = Math.max(ticket.stallsAtMs, ticket.sentMs + this.#stallMs);
       if (ticket.state === "stalled" || nowMs < stallsAtMs) continue;
       ticket.state = "stalled";
       this.#count(ticket.flow, 0, 1);
       ticket.request.onStalled();
-      // A slow node may only have paused, and a full window for each further flow would then bury it.
-      if (this.#responseMs > QUEUEING_MS_MAX) this.#limitBytes = WINDOW_BYTES.min;
+    }
+    // A node that was already behind may only have paused, and a full window for each further flow would bury it.
+    // Otherwise a Raft group is probably unavailable, and its many flows must not each hold up the others in turn.
+    if (this.#stalledBytes > stalledBytes) {
+      const isBehind = this.#responseMs > this.#unloadedResponseMs + QUEUEING_MS_MAX;
+      const doubledBytes = Math.min(WINDOW_BYTES.max, 2 * this.#limitBytes);
+      this.#limitBytes = isBehind ? WINDOW_BYTES.min : doubledBytes;
     }
     this.#cancelCheck = this.#timers.schedule(STALL_CHECK_MS, this.#checkStalls);
     this.#admit();
@@ -206,20 +217,32 @@ export class SendWindow {
     // A request that starts may leave at once, so loop instead of recursing.
     if (this.#isAdmitting) return;
     this.#isAdmitting = true;
-    let hasBacklog = false;
     try {
-      for (const ticket of this.#waiting) {
-        if (this.#fits(ticket.flow)) this.#start(ticket);
-        else hasBacklog = ticket.flow.stalledRequests === 0;
-        if (hasBacklog) break;
-      }
+      for (let next = this.#next(); next !== undefined; next = this.#next()) this.#start(next);
     } finally {
       this.#isAdmitting = false;
     }
-    if (!hasBacklog) this.#endBacklog();
+    if (!this.#hasBacklog()) this.#endBacklog();
     if (this.#waiting.size > 0) return;
     this.#cancelCheck?.();
     this.#cancelCheck = undefined;
+  }
+
+  #next(): WindowTicket | undefined {
+    let oldest: WindowTicket | undefined;
+    for (const ticket of this.#waiting) {
+      if (!this.#fits(ticket.flow)) continue;
+      oldest ??= ticket;
+      if (this.#mayPass && !ticket.isQuiet) continue;
+      this.#mayPass = ticket === oldest;
+      return ticket;
+    }
+    return oldest;
+  }
+
+  #hasBacklog(): boolean {
+    for (const { flow } of this.#waiting) if (flow.stalledRequests === 0) return true;
+    return false;
   }
 
   #start(ticket: WindowTicket): void {

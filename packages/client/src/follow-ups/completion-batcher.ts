@@ -214,8 +214,9 @@ export class CompletionBatcher {
       },
     };
     const recordFailure = (error: KQueueyError): void => {
-      if (!hasUnknownOutcome(error)) return;
-      batch.isUncertain = true;
+      batch.isUncertain ||= hasUnknownOutcome(error);
+      // The joint command may also have been applied if the node then failed on an entry that it completed alone.
+      if (!batch.isUncertain && error.code !== "INTERNAL") return;
       for (const { handler } of entries) if (handler !== undefined) handler.mayBeCompleted = true;
     };
     this.#roundTrip.measure(this.#rpc.call(call, {})).then(

@@ -401,7 +401,12 @@ export class Sender {
     else if (partition === undefined) requestId = this.#ids.next();
     else requestId = this.#ids.nextFor(partition.index, partition.count);
     const head = { queue: this.#name, omitSuccesses, requestId };
-    batch.flow = partition === undefined ? this.#route : `${this.#route} ${partition.index}`;
+    const [first] = batch.messages;
+    const parentQueue = first?.job && parentQueueOfUnordered(first);
+    batch.flow =
+      partition === undefined && parentQueue === undefined
+        ? this.#route
+        : `${this.#route} ${partition?.index} ${parentQueue}`;
     const isTopic = this.#traits.kind === "topic";
     return this.#rpc.call(
       {

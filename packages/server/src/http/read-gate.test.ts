@@ -72,7 +72,7 @@ function setUp(count: number, unanswered = UNANSWERED_SENDS_MAX) {
   return { answer, clocks, gate, iterate, paused, send, senders, timers };
 }
 
-test("a busy process whose sends need more than a second pauses the idle senders", () => {
+test("a slow process whose sends need more than a second pauses the idle senders", () => {
   const { iterate, paused } = setUp(10);
   iterate(1, 200);
   expect(paused()).toBe(0);
@@ -97,9 +97,9 @@ test("many unanswered sends pause nothing while each of them is answered within 
   iterate(100, 100, { poll });
 });
 
-test("a process that waits for a quorum pauses nothing", () => {
+test("a process whose sends wait for a quorum pauses nothing, even if other calls keep it busy", () => {
   const { iterate, paused } = setUp(10);
-  iterate(500, 20, { idleMs: 15, poll: () => expect(paused()).toBe(0) });
+  iterate(500, 25, { poll: () => expect(paused()).toBe(0) });
 });
 
 test("with few unanswered sends, the gate runs no timer", () => {

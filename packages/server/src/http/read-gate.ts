@@ -3,9 +3,10 @@
  * its request has been read. Under a severe overload, reading alone takes most of the time, and each event-loop
  * iteration reads what has arrived during the previous one, so the iterations grow until every caller times out.
  *
- * The gate *engages* when the process is busy and its unanswered sends need more than a second. It then pauses
- * connections whenever too many sends are unanswered, and resumes the newest first, because their callers are the most
- * likely to be still waiting. A quorum loss leaves the process idle, and so pauses nothing.
+ * The gate *engages* when the iterations are slow and the unanswered sends need more than a second. A quorum loss also
+ * leaves sends unanswered, but does not slow the iterations. An engaged gate pauses connections whenever too many sends
+ * are unanswered, and resumes the newest first, because their callers are the most likely to be still waiting. It
+ * disengages when nothing is paused, or when the process has time to spare.
  *
  * Invariants:
  * - Only a connection that has carried nothing but sends is paused, and only between two requests.
@@ -37,16 +38,19 @@ export const UNANSWERED_SENDS_MAX = 256;
 export const PAUSE_MS = { min: 3_000, max: 5_000 };
 /** The gate engages or disengages at the end of each period of this length. */
 const PERIOD_MS = 250;
-/** A process is busy if its event loop was idle for less than this share of a period. */
-const IDLE_SHARE_MAX = 1 / 2;
+/** The iterations of a period are slow if they delay its checks by this much on average. */
+const SLOW_ITERATION_MS = 50;
+/** A process has time to spare if its event loop was idle for this share of a period. */
+const SPARE_SHARE = 1 / 2;
 const CHECK_INTERVAL_MS = 20;
 const RESUMES_PER_CHECK = 16;
 const CLOSES_PER_CHECK = 256;
 
-/** The clocks at the start of a period, and the sends that have been answered since. */
+/** The clocks at the start of a period, and the numbers of checks and of answered sends since then. */
 interface Period {
   readonly sinceMs: number;
   readonly idleMs: number;
+  checks: number;
   answered: number;
 }
 
@@ -116,17 +120,20 @@ export class ReadGate<Connection extends Pausable> {
   }
 
   #newPeriod(): Period {
-    return { sinceMs: this.#deps.host.monotonicMs(), idleMs: this.#deps.idleMs(), answered: 0 };
+    const { host, idleMs } = this.#deps;
+    return { sinceMs: host.monotonicMs(), idleMs: idleMs(), checks: 0, answered: 0 };
   }
 
-  #pauseIfOverloaded({ sinceMs, idleMs, answered }: Period): void {
+  #pauseIfOverloaded({ sinceMs, idleMs, checks, answered }: Period): void {
     const nowMs = this.#deps.host.monotonicMs();
     const lengthMs = nowMs - sinceMs;
     if (lengthMs >= PERIOD_MS) {
       this.#period = this.#newPeriod();
-      const isBusy = this.#period.idleMs - idleMs < lengthMs * IDLE_SHARE_MAX;
-      const isSlow = this.#unanswered * lengthMs > answered * NEW_WORK_WAITS.waitMs;
-      this.#isEngaged = isBusy && (isSlow || this.#paused.length > 0);
+      const isBusy = this.#period.idleMs - idleMs < lengthMs * SPARE_SHARE;
+      const isSlow = lengthMs >= checks * (CHECK_INTERVAL_MS + SLOW_ITERATION_MS);
+      const isBehind = this.#unanswered * lengthMs > answered * NEW_WORK_WAITS.waitMs;
+      const staysEngaged = this.#isEngaged && this.#paused.length > 0;
+      this.#isEngaged = isBusy && (staysEngaged || (isSlow && isBehind));
     }
     if (!this.#isEngaged || this.#unanswered < UNANSWERED_SENDS_MAX) return;
     for (const connection of this.#senders) {
@@ -143,6 +150,7 @@ export class ReadGate<Connection extends Pausable> {
 
   readonly #check = (): void => {
     if (this.#isStopped || this.#period === undefined) return;
+    this.#period.checks += 1;
     this.#pauseIfOverloaded(this.#period);
     const expired = this.#paused.splice(0, this.#countOlder(PAUSE_MS.max, CLOSES_PER_CHECK));
     for (const { connection } of expired) connection.destroy();
@@ -156,7 +164,8 @@ export class ReadGate<Connection extends Pausable> {
   };
 
   readonly #afterPoll = (): void => {
-    for (const connection of this.#resumed) this.#senders.add(connection);
+    for (const connection of this.#resumed)
+      if (this.#deps.isIdle(connection)) this.#senders.add(connection);
     this.#resumed.clear();
   };
 

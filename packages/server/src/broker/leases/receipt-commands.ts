@@ -56,11 +56,6 @@ function contentOfExtension(entry: LeaseExtension): LeaseExtension {
   return { ...entry, isClaim: undefined, runningMs: undefined };
 }
 
-/** Returns a release without its crash, because the stored checksum of a request id does not cover it. */
-function withoutCrash(entry: LeaseRelease): LeaseRelease {
-  return entry.isCrash ? { ...entry, isCrash: undefined } : entry;
-}
-
 /** Describes an extension, with the smallest command that can carry its options. */
 export function extensionOf(entries: readonly LeaseExtension[], revives: boolean): ReceiptAction {
   const hasProgress = entries.some(({ progress = "" }) => progress !== "");
@@ -157,7 +152,8 @@ function plainRelease(entries: readonly LeaseRelease[]): ReceiptAction {
   };
   const common = {
     handles: entries.map((entry) => entry.receiptHandle),
-    content: entries.map(withoutCrash),
+    // The stored checksum of a request id does not cover the crashes.
+    content: entries.map((entry) => ({ ...entry, isCrash: undefined })),
   };
   const isFailure = entries.some(({ failure, isFinal }) => failure !== undefined || isFinal);
   if (!isFailure) return { action: "release", encode: release, ...common };
