@@ -15,6 +15,8 @@ const CONNECTIONS = 9_000;
 const CONNECT_TIMEOUT_MS = 60_000;
 /** The overload outlasts the client's default timeout of 30 s by the time in which the goodput is measured. */
 const NATIVE_OVERLOAD_MS = 45_000;
+/** The overload lasts for several times the longest pause of a connection, so that its start does not dominate. */
+const SQS_OVERLOAD_MS = 30_000;
 /** The interval and the timeout of the Helm chart's readiness probe. */
 const PROBE = { intervalMs: 2_000, timeoutMs: 3_000 };
 
@@ -119,7 +121,7 @@ async function sampleSqsSends(run: Run, system: System, factor: number): Promise
   if (capacity === 0) throw new Error("no send was confirmed before the overload");
   const countElections = watchElections(subject.cluster);
   const outcomes = await withProbes(subject, () =>
-    subject.apply({ kind: "excess-sends", rate: factor * capacity }, seconds * 1_000),
+    subject.apply({ kind: "excess-sends", rate: factor * capacity }, run.scaled(SQS_OVERLOAD_MS)),
   );
   const elections = countElections().won;
   for (const quota of quotas.values()) quota.lift();
