@@ -92,6 +92,24 @@ describe("NodeDisk", () => {
     expect(fs.statSync(path.join(root, "second")).size).toBe(10);
   });
 
+  test("the steps of a fill grow with the writes to the WAL, so that the WAL cannot overtake it", async () => {
+    const disk = new NodeDisk(root);
+    const log = await value<FileHandle>((done) =>
+      disk.open("log", { mode: "create", urgent: true }, done),
+    );
+    const draft = await value<FileHandle>((done) => disk.open("draft", { mode: "create" }, done));
+    const syncs = vi.spyOn(fs, "fdatasync");
+    const stepsOfFill = async (): Promise<number> => {
+      syncs.mockClear();
+      await value((done) => disk.allocate(draft, { from: 0, to: 4 * 2 ** 20 }, done));
+      return syncs.mock.calls.length;
+    };
+    expect(await stepsOfFill()).toBe(8);
+    await value((done) => disk.write(log, 0, [new Uint8Array(2 * 2 ** 20)], done));
+    expect(await stepsOfFill()).toBe(1);
+    expect(await stepsOfFill()).toBe(8);
+  });
+
   test("the memory of a recycled read is reused once, and only for a read of the same length", async () => {
     fs.writeFileSync(path.join(root, "file"), Uint8Array.of(1, 2, 3, 4));
     const disk = new NodeDisk(root);

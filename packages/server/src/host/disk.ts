@@ -32,7 +32,7 @@ import { threadPoolSize } from "./thread-pool.ts";
  */
 const FILL_BYTES = 512 * 1024;
 /** The step while no WAL file is open, so that there are no writes to delay. A new node waits for its first segment. */
-const FIRST_FILL_BYTES = 4 * 1024 * 1024;
+const FILL_BYTES_MAX = 4 * 1024 * 1024;
 const FILL_CHUNK = new Uint8Array(256 * 1024);
 /** Windows has no O_DSYNC, so each write to a `dsync` file is followed by an fsync there. */
 const HAS_DSYNC = fs.constants.O_DSYNC !== undefined;
@@ -60,6 +60,8 @@ export class NodeDisk implements Disk {
   readonly #spare: SpareDescriptors;
   readonly #onLogSync: (ms: number) => void;
   #handles = 0;
+  /** The bytes written to the WAL since the last step of a fill began. */
+  #loggedBytes = 0;
   /** A buffer that the next read uses if it has the right length. */
   #recycled: Uint8Array | undefined;
 
@@ -114,7 +116,7 @@ export class NodeDisk implements Disk {
     const file = this.#writableFile(handle);
     assert(range.from >= 0 && range.from <= range.to, "invalid byte range");
     const hasLog = [...this.#open.values()].some(({ options }) => options.urgent === true);
-    const fill = { ...range, stepBytes: hasLog ? FILL_BYTES : FIRST_FILL_BYTES };
+    const fill = { ...range, nextStepBytes: hasLog ? this.#nextFillBytes : () => FILL_BYTES_MAX };
     const finished = this.#track(file, done);
     this.#fills.enter((leave) => {
       this.#onFile<undefined>(
@@ -128,6 +130,16 @@ export class NodeDisk implements Disk {
     });
   }
 
+  /**
+   * A step takes two event-loop iterations, in which a busy node can write several MiB to its WAL. The steps must then
+   * grow, or the WAL would overtake the fill, and all writes would wait for the rest of a segment.
+   */
+  readonly #nextFillBytes = (): number => {
+    const steps = Math.max(1, Math.ceil((2 * this.#loggedBytes) / FILL_BYTES));
+    this.#loggedBytes = 0;
+    return Math.min(FILL_BYTES_MAX, steps * FILL_BYTES);
+  };
+
   write(
     handle: FileHandle,
     position: number,
@@ -136,6 +148,7 @@ export class NodeDisk implements Disk {
   ): void {
     const file = this.#writableFile(handle);
     assert(position >= 0, "the write position must not be negative");
+    if (file.options.urgent === true) for (const { length } of chunks) this.#loggedBytes += length;
     const timed = file.options.dsync === true ? this.#timed(file, done) : done;
     this.#onFile(file, timed, (complete) => {
       const needsSync = !HAS_DSYNC && file.options.dsync === true;
@@ -438,15 +451,15 @@ function readAll(
 /** Writes zeroes in steps. Each step, and the new file length, is synced before the next one starts. */
 function fillWithZeroes(
   fd: number,
-  range: ByteRange & { readonly stepBytes: number },
+  range: ByteRange & { nextStepBytes(): number },
   complete: DiskDone<undefined>,
 ): void {
-  const { from, to, stepBytes } = range;
+  const { from, to } = range;
   if (from >= to) {
     complete(DONE);
     return;
   }
-  const length = Math.min(stepBytes, to - from);
+  const length = Math.min(range.nextStepBytes(), to - from);
   const chunks: Uint8Array[] = [];
   for (let left = length; left > 0; left -= FILL_CHUNK.length) {
     chunks.push(left >= FILL_CHUNK.length ? FILL_CHUNK : FILL_CHUNK.subarray(0, left));
