@@ -8,8 +8,8 @@
  * - A request is *stalled* if it takes much longer than recent ones did, as it does in a Raft group without a quorum.
  *   The bytes of a flow with a stalled request count only against such flows, and do not delay the others.
  * - The window is *congested* once requests have waited for several seconds, while the node kept confirming others. It
- *   is *overloaded* once a request has then timed out, and until the backlog ends. A burst that is stored in time never
- *   gets that far.
+ *   is *overloaded* once a send has then timed out or been refused, and until no request waits. A pause of the node
+ *   therefore ends a congestion, but no overload. A burst that is stored in time never gets that far.
  */
 import type { Timers } from "../api/transport.ts";
 
@@ -93,6 +93,12 @@ export class SendWindow {
     return this.#confirmedMs - this.#backlogSinceMs >= CONGESTED_AFTER_MS && !this.#isSilent;
   }
 
+  /** Must be called for a send that cannot be stored in time. Returns whether an overload is the cause. */
+  detectOverload(): boolean {
+    this.#isOverloaded = this.isCongested;
+    return this.#isOverloaded;
+  }
+
   get #isSilent(): boolean {
     return this.#timers.nowMs() - this.#confirmedMs > this.#stallMs;
   }
@@ -136,7 +142,7 @@ export class SendWindow {
   confirm({ sentMs, stallsAtMs, showsUnloadedTime, bytes }: WindowTicket): void {
     const nowMs = this.#timers.nowMs();
     const tookMs = nowMs - sentMs;
-    if (this.#isSilent && !this.#isOverloaded) this.#endBacklog();
+    if (this.#isSilent) this.#backlogSinceMs = Number.POSITIVE_INFINITY;
     this.#confirmedMs = nowMs;
     // The length of an outage says nothing about the node's speed.
     this.#responseMs = Math.max(Math.min(tookMs, stallsAtMs - sentMs), this.#responseMs * 0.98);
@@ -157,7 +163,7 @@ export class SendWindow {
     if (ticket.flow.stalledRequests > 0) return;
     // A timeout that is shorter than the response time would also have ended without a backlog.
     const hasWaited = this.#timers.nowMs() - ticket.enteredMs >= this.#responseMs;
-    this.#isOverloaded ||= hasWaited && this.isCongested;
+    if (hasWaited) this.detectOverload();
     if (ticket.state === "waiting") this.#trim(ticket);
   }
 
@@ -222,8 +228,9 @@ export class SendWindow {
     } finally {
       this.#isAdmitting = false;
     }
-    if (!this.#hasBacklog()) this.#endBacklog();
+    if (!this.#hasBacklog()) this.#backlogSinceMs = Number.POSITIVE_INFINITY;
     if (this.#waiting.size > 0) return;
+    this.#isOverloaded = false;
     this.#cancelCheck?.();
     this.#cancelCheck = undefined;
   }
@@ -255,11 +262,6 @@ export class SendWindow {
 
   #trim(ticket: WindowTicket): number {
     return ticket.request.trim(this.#isOverloaded ? 2 * this.#responseMs : 0);
-  }
-
-  #endBacklog(): void {
-    this.#backlogSinceMs = Number.POSITIVE_INFINITY;
-    this.#isOverloaded = false;
   }
 }
 

@@ -91,22 +91,26 @@ test("at three times the capacity, the excess is refused and not stored, and a q
   expect(await count(quiet)).toEqual({ ok: 40 });
 });
 
+test("a load at twice the capacity is stored if it ends in time, even after an overload", async () => {
+  const { cluster, flood } = await start();
+  const offer = async (steps: number, perStep: number): Promise<Promise<string>[]> => {
+    const sends: Promise<string>[] = [];
+    for (let step = 0; step < steps; step++) {
+      sends.push(...flood(perStep));
+      await cluster.advance(125);
+    }
+    await cluster.advance(TIMEOUT_MS + 5_000);
+    return sends;
+  };
+  expect(await count(await offer(80, 3))).toHaveProperty("THROTTLED");
+  expect(await count(await offer(100, 2))).toEqual({ ok: 200 });
+});
+
 test("a burst that needs almost its whole timeout is stored", async () => {
   const { cluster, flood } = await start();
   const burst = flood(116);
   await cluster.advance(TIMEOUT_MS);
   expect(await count(burst)).toEqual({ ok: 116 });
-});
-
-test("a load at twice the capacity is stored if it ends before its wait exceeds the timeout", async () => {
-  const { cluster, flood } = await start();
-  const load: Promise<string>[] = [];
-  for (let step = 0; step < 100; step++) {
-    load.push(...flood(2));
-    await cluster.advance(125);
-  }
-  await cluster.advance(TIMEOUT_MS);
-  expect(await count(load)).toEqual({ ok: 200 });
 });
 
 test("sendBatch and publishBatch wait for the window for longer than their timeout in total", async () => {

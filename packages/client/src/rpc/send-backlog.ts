@@ -2,6 +2,7 @@
  * Bounds the memory of a client's unconfirmed sends under sustained overload. A new send is refused only if the sends
  * ahead of it need longer than its timeout, even at the highest rate that the cluster has reached in the last minute.
  * The client therefore refuses nothing in an outage or a slowdown at an unchanged load, or in a load that ends in time.
+ * After the first refusal, the limit is lower until the backlog has drained, which saves memory and waiting time.
  */
 import type { KQueueyError } from "@kqueuey/contract";
 import type { Timers } from "../api/transport.ts";
@@ -11,6 +12,10 @@ import { isRefusal } from "./running-call.ts";
 /** A message weighs this much more than its size, because even the smallest one costs time and memory. */
 export const MESSAGE_OVERHEAD_BYTES = 256;
 
+/** During an overload, the backlog may need this share of a timeout. */
+const OVERLOAD_SHARE = 1 / 3;
+/** An overload ends when the backlog needs less than this time. */
+const DRAINED_MS = 1_000;
 const SAMPLE_INTERVAL_MS = 1_000;
 const SAMPLES_MAX = 60;
 /** Responses arrive in clumps, so each rate is the average over at least this long. */
@@ -24,6 +29,8 @@ interface Sample {
 
 /** The unconfirmed single sends of one client, without those for unavailable Raft groups. */
 export class SendBacklog {
+  /** Whether a send has been refused since the backlog was last drained. */
+  isOverloaded = false;
   readonly #timers: Timers;
   /** The newest sample is first. */
   readonly #samples: Sample[] = [];
@@ -40,6 +47,7 @@ export class SendBacklog {
   update(oldBytes: number, newBytes: number): void {
     this.#bytes += newBytes - oldBytes;
     this.#senders += Math.sign(newBytes) - Math.sign(oldBytes);
+    this.isOverloaded &&= this.#bytes >= this.#peakBytesPerMs * DRAINED_MS;
   }
 
   recordConfirmed(bytes: number): void {
@@ -81,8 +89,12 @@ export class SenderLoad {
 
   /** Whether a new send with this timeout must be refused. */
   isBeyond(timeoutMs: number): boolean {
-    if (!this.#backlog.takesLongerThan(timeoutMs, this.#countedBytes)) return false;
-    return this.window?.isCongested === true;
+    const backlog = this.#backlog;
+    const limitMs = backlog.isOverloaded ? timeoutMs * OVERLOAD_SHARE : timeoutMs;
+    if (!backlog.takesLongerThan(limitMs, this.#countedBytes)) return false;
+    const isRefused = this.window?.detectOverload() === true;
+    backlog.isOverloaded ||= isRefused;
+    return isRefused;
   }
 
   /** Adds the weight of single sends, or removes it if `bytes` is negative. */
