@@ -25,8 +25,9 @@ const BYSTANDER = { queue: "bystander", concurrency: 10, handlerMs: 1_000 };
 /** Clients with default settings that send to all queues in turn, and never repeat a failed send. */
 export class NativeSenders {
   readonly #target: Target;
+  #clients: readonly ClusterClient[] = [];
   /** One handle for each pair of a client and a queue. */
-  readonly #queues: readonly QueueHandle[];
+  #queues: readonly QueueHandle[] = [];
   readonly #bodies = bodySource(BODY_BYTES);
   /** The outcomes of all sends of this process. */
   readonly #totals = noOutcomes();
@@ -34,10 +35,15 @@ export class NativeSenders {
 
   constructor(target: Target) {
     this.#target = target;
-    const clients = Array.from({ length: CLIENTS }, () =>
-      createClient({ endpoints: target.addresses, onWaiting: () => undefined }),
+  }
+
+  /** A client that has seen the node without its quota would treat the overload as a temporary slowdown. */
+  async #replaceClients(): Promise<void> {
+    await Promise.all(this.#clients.map((client) => client.close()));
+    this.#clients = Array.from({ length: CLIENTS }, () =>
+      createClient({ endpoints: this.#target.addresses, onWaiting: () => undefined }),
     );
-    this.#queues = QUEUES.flatMap((name) => clients.map((client) => client.queue(name)));
+    this.#queues = QUEUES.flatMap((name) => this.#clients.map((client) => client.queue(name)));
   }
 
   async createQueues(): Promise<Measurements> {
@@ -47,8 +53,9 @@ export class NativeSenders {
     return {};
   }
 
-  /** Measures the rate of callers that each wait for a response. */
+  /** Measures the rate of callers that each wait for a response, with new clients. */
   async measureCapacity(ms: number): Promise<Measurements> {
+    await this.#replaceClients();
     const [startedMs, before] = [performance.now(), this.#totals.confirmed];
     const sendInTurn = async (): Promise<void> => {
       while (performance.now() < startedMs + ms) {
