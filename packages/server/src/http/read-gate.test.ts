@@ -126,12 +126,12 @@ test("once half of the sends are answered, the newest connections are resumed fi
 });
 
 test("under a lasting overload, every connection is read within the longest pause, a few at a time", () => {
-  const { clocks, iterate, paused, send, senders } = setUp(500);
+  const { clocks, iterate, paused, send, senders } = setUp(60);
   iterate(1, 300);
   const readMs = new Map(senders.map((sender) => [sender, clocks.nowMs]));
   const poll = (): void => {
     send(1);
-    expect(paused()).toBeGreaterThan(450);
+    expect(paused()).toBeGreaterThan(55);
     for (const sender of senders) if (!sender.isPaused) readMs.set(sender, clocks.nowMs);
     expect(clocks.nowMs - Math.min(...readMs.values())).toBeLessThan(PAUSE_MS.max);
   };
@@ -139,24 +139,27 @@ test("under a lasting overload, every connection is read within the longest paus
   expect(senders.filter(({ isClosed }) => isClosed)).toEqual([]);
 });
 
-test("the connections that there is no time to read are closed after the longest pause", () => {
+test("the connections that there is no time to read are closed after the longest pause, a few at a time", () => {
   const { iterate, senders } = setUp(500);
   const closed = (): number => senders.filter(({ isClosed }) => isClosed).length;
-  iterate(1, 500);
-  iterate(9, 500);
+  iterate(10, 500);
   expect(closed()).toBe(0);
   iterate(1, 500);
-  expect(closed()).toBe(256);
-  iterate(1, 500);
-  expect(senders.filter(({ isPaused, isClosed }) => isPaused && !isClosed).length).toBeLessThan(
-    100,
-  );
+  expect(closed()).toBe(16);
+  iterate(30, 500);
+  expect(closed()).toBeGreaterThan(450);
+});
+
+test("a process that is slow because of its CPU quota stays engaged, although it seems idle", () => {
+  const { iterate, paused } = setUp(100);
+  iterate(20, 100, { idleMs: 90 });
+  expect(paused()).toBe(100);
 });
 
 test("when the process has time to spare again, all connections are resumed", () => {
   const { iterate, paused, send } = setUp(100);
   iterate(1, 300);
-  iterate(20, 20, { idleMs: 15 });
+  iterate(40, 20, { idleMs: 15 });
   send(1);
   expect(paused()).toBe(0);
 });

@@ -10,8 +10,8 @@
  *
  * Invariants:
  * - Only a connection that has carried nothing but sends is paused, and only between two requests.
- * - An SDK may use such a connection next to acknowledge a message or extend its lease. A pause therefore ends after
- *   `PAUSE_MS.max`. If there was no time to read the connection until then, it is closed, and the SDK retries.
+ * - An SDK may use such a connection next to acknowledge a message or extend its lease. The oldest pauses therefore
+ *   end whatever the load. A connection that could not be read within `PAUSE_MS.max` is closed, and the SDK retries.
  */
 import { NEW_WORK_WAITS } from "@kqueuey/base";
 import type { Host } from "../host/host-port.ts";
@@ -33,8 +33,8 @@ export interface ReadGateDeps<Connection> {
 }
 
 /** An engaged gate pauses connections from this many unanswered sends, and resumes them below half as many. */
-export const UNANSWERED_SENDS_MAX = 256;
-/** From `min`, a few of the oldest pauses end in each check, whatever the load. The default lease is 30 seconds. */
+export const UNANSWERED_SENDS_MAX = 128;
+/** Each check reads a few connections that were paused for `min`, and closes some that were paused for `max`. */
 export const PAUSE_MS = { min: 3_000, max: 5_000 };
 /** The gate engages or disengages at the end of each period of this length. */
 const PERIOD_MS = 250;
@@ -44,7 +44,9 @@ const SLOW_ITERATION_MS = 50;
 const SPARE_SHARE = 1 / 2;
 const CHECK_INTERVAL_MS = 20;
 const RESUMES_PER_CHECK = 16;
-const CLOSES_PER_CHECK = 256;
+/** These limit the time spent on old pauses, because the served callers must not time out meanwhile. */
+const OLD_RESUMES_PER_CHECK = 2;
+const CLOSES_PER_CHECK = 16;
 
 /** The clocks at the start of a period, and the numbers of checks and of answered sends since then. */
 interface Period {
@@ -132,8 +134,9 @@ export class ReadGate<Connection extends Pausable> {
       const isBusy = this.#period.idleMs - idleMs < lengthMs * SPARE_SHARE;
       const isSlow = lengthMs >= checks * (CHECK_INTERVAL_MS + SLOW_ITERATION_MS);
       const isBehind = this.#unanswered * lengthMs > answered * NEW_WORK_WAITS.waitMs;
-      const staysEngaged = this.#isEngaged && this.#paused.length > 0;
-      this.#isEngaged = isBusy && (staysEngaged || (isSlow && isBehind));
+      // A process that has used up its CPU quota is slow although its event loop may seem idle.
+      const staysEngaged = this.#isEngaged && this.#paused.length > 0 && (isBusy || isSlow);
+      this.#isEngaged = staysEngaged || (isSlow && isBehind);
     }
     if (!this.#isEngaged || this.#unanswered < UNANSWERED_SENDS_MAX) return;
     for (const connection of this.#senders) {
@@ -154,7 +157,7 @@ export class ReadGate<Connection extends Pausable> {
     this.#pauseIfOverloaded(this.#period);
     const expired = this.#paused.splice(0, this.#countOlder(PAUSE_MS.max, CLOSES_PER_CHECK));
     for (const { connection } of expired) connection.destroy();
-    this.#resume(0, this.#countOlder(PAUSE_MS.min, RESUMES_PER_CHECK));
+    this.#resume(0, this.#countOlder(PAUSE_MS.min, OLD_RESUMES_PER_CHECK));
     const room = UNANSWERED_SENDS_MAX / 2 - this.#unanswered;
     const count = this.#isEngaged ? Math.min(RESUMES_PER_CHECK, room) : 4 * RESUMES_PER_CHECK;
     if (count > 0) this.#resume(-count, count);
