@@ -98,7 +98,7 @@ export const STACK_BUGS: readonly StackBug[] = [
   }),
   bug("search-skips-the-origins-beyond-the-cap", "full-caches", {
     file: "queue/src/views/messages/explain-view.ts",
-    find: "equalBytes(candidate.bytes, id) ? near : undefined",
+    find: "isIdOf(secret, origin, near, id) ? near : undefined",
     replace: "undefined",
     tuning: LOW_CAPS,
   }),
