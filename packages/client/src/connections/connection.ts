@@ -178,7 +178,7 @@ export class Connection {
     this.#transport = transport;
     this.#events = events;
     this.startedMs = transport.timers.nowMs();
-    this.sendWindow = new SendWindow(transport.timers);
+    this.sendWindow = new SendWindow(transport.timers, () => this.#socket.bufferedBytes() > 0);
     this.#lastReceivedMs = this.startedMs;
     this.#cancelTimer = transport.timers.schedule(HANDSHAKE_TIMEOUT_MS, () =>
       this.#close(`the handshake timed out after ${HANDSHAKE_TIMEOUT_MS} ms`),

@@ -5,9 +5,9 @@ import { SendWindow, type WindowTicket } from "./send-window.ts";
 
 const MIB = 2 ** 20;
 
-function start() {
+function start(hasUnsentBytes = false) {
   const timers = new ManualTime();
-  const window = new SendWindow(timers);
+  const window = new SendWindow(timers, () => hasUnsentBytes);
   /** The unanswered requests, oldest first. */
   const sent: WindowTicket[] = [];
   const neededMs: number[] = [];
@@ -77,6 +77,13 @@ test("while a node that was behind is silent, only one further request is sent i
   expect(sent).toHaveLength(4);
 });
 
+test("the window does not grow for stalled requests that the link has yet to carry", async () => {
+  const { timers, sent, enter } = start(true);
+  for (let flow = 0; flow < 100; flow++) enter(String(flow));
+  await timers.advance(1_500);
+  expect(sent.length).toBeLessThan(10);
+});
+
 test("hundreds of unavailable flows hold up the others for only a few periods of a stall", async () => {
   const { timers, fill, enter } = start();
   for (let flow = 0; flow < 100; flow++) enter(String(flow));
@@ -144,6 +151,7 @@ test("a long backlog trims requests only after one has timed out, and only until
   await serve(2, 200);
   expect(neededMs.at(-1)).toBeGreaterThanOrEqual(400);
   while (sent.length > 0) await serve(1, 200);
+  await timers.advance(1_000);
   fill("a", 60);
   await serve(40, 200);
   expect(neededMs.at(-1)).toBe(0);

@@ -8,8 +8,8 @@
  * - A request is *stalled* if it takes much longer than recent ones did, as it does in a Raft group without a quorum.
  *   The bytes of a flow with a stalled request count only against such flows, and do not delay the others.
  * - The window is *congested* once requests have waited for several seconds, while the node kept confirming others. It
- *   is *overloaded* once a send has then timed out or been refused, and until no request waits. A pause of the node
- *   therefore ends a congestion, but no overload. A burst that is stored in time never gets that far.
+ *   is *overloaded* once a send has then timed out or been refused, and until requests no longer wait. A pause of the
+ *   node therefore ends a congestion, but no overload. A burst that is stored in time never gets that far.
  */
 import type { Timers } from "../api/transport.ts";
 
@@ -24,6 +24,8 @@ const STALL_MARGIN_MS = 250;
 const STALL_CHECK_MS = 100;
 /** A node, too, treats a backlog as a burst for this long. */
 const CONGESTED_AFTER_MS = 5_000;
+/** A backlog has ended if nothing has waited for this long. A sender hands over only a few batches at a time. */
+const BACKLOG_GAP_MS = 1_000;
 
 /** What the window needs to know about a request. */
 export interface WindowRequest {
@@ -31,7 +33,7 @@ export interface WindowRequest {
   readonly bytes: number;
   onStalled(): void;
   /**
-   * Called when the request's wait ends. It may drop the messages that nobody awaits, and refuse those that have less
+   * Called before the request is sent. It may drop the messages that nobody awaits, and refuse those that have less
    * than `neededMs` left, which is zero unless the window is overloaded. Returns the remaining bytes.
    */
   trim(neededMs: number): number;
@@ -64,6 +66,7 @@ interface Flow {
 /** The window of one connection. It holds a timer only while requests wait. */
 export class SendWindow {
   readonly #timers: Timers;
+  readonly #hasUnsentBytes: () => boolean;
   /** The flows that have a ticket. The limit on calls in flight bounds their number. */
   readonly #flows = new Map<string, Flow>();
   /** The oldest ticket is first. */
@@ -79,13 +82,16 @@ export class SendWindow {
   #confirmedMs = Number.NEGATIVE_INFINITY;
   /** The first confirmation since which a flow without a stalled request has been waiting all the time. */
   #backlogSinceMs = Number.POSITIVE_INFINITY;
+  /** When a request was last seen waiting. */
+  #waitedMs = 0;
   #isOverloaded = false;
   #isAdmitting = false;
   #mayPass = true;
   #cancelCheck: (() => void) | undefined;
 
-  constructor(timers: Timers) {
+  constructor(timers: Timers, hasUnsentBytes: () => boolean) {
     this.#timers = timers;
+    this.#hasUnsentBytes = hasUnsentBytes;
   }
 
   get isCongested(): boolean {
@@ -95,6 +101,7 @@ export class SendWindow {
 
   /** Must be called for a send that cannot be stored in time. Returns whether an overload is the cause. */
   detectOverload(): boolean {
+    this.#forgetEndedBacklog();
     this.#isOverloaded = this.isCongested;
     return this.#isOverloaded;
   }
@@ -115,6 +122,7 @@ export class SendWindow {
     const { bytes } = request;
     const flow = this.#flows.get(request.flow) ?? newFlow();
     if (bytes <= SMALL_REQUEST_BYTES && flow.waitingRequests === 0) return undefined;
+    this.#forgetEndedBacklog();
     this.#flows.set(request.flow, flow);
     const ticket: WindowTicket = {
       window: this,
@@ -129,8 +137,10 @@ export class SendWindow {
       isQuiet: flow.waitingRequests === 0 && flow.sentBytes === 0,
       showsUnloadedTime: false,
     };
-    if (flow.waitingRequests === 0 && !this.#isAdmitting && this.#fits(flow)) this.#send(ticket);
-    else {
+    if (flow.waitingRequests === 0 && !this.#isAdmitting && this.#fits(flow)) {
+      if (this.#isOverloaded) ticket.bytes = this.#trim(ticket);
+      this.#send(ticket);
+    } else {
       this.#waiting.add(ticket);
       flow.waitingRequests += 1;
       this.#cancelCheck ??= this.#timers.schedule(STALL_CHECK_MS, this.#checkStalls);
@@ -177,6 +187,12 @@ export class SendWindow {
     if (this.#cancelCheck !== undefined) this.#admit();
   }
 
+  #forgetEndedBacklog(): void {
+    if (this.#waiting.size > 0 || this.#timers.nowMs() - this.#waitedMs < BACKLOG_GAP_MS) return;
+    this.#backlogSinceMs = Number.POSITIVE_INFINITY;
+    this.#isOverloaded = false;
+  }
+
   #fits({ stalledRequests }: Flow): boolean {
     return this.#sentBytes - (stalledRequests > 0 ? 0 : this.#stalledBytes) < this.#limitBytes;
   }
@@ -208,10 +224,11 @@ export class SendWindow {
       this.#count(ticket.flow, 0, 1);
       ticket.request.onStalled();
     }
-    // A node that was already behind may only have paused, and a full window for each further flow would bury it.
-    // Otherwise a Raft group is probably unavailable, and its many flows must not each hold up the others in turn.
+    // If the node or the link was already behind, a full window for each further flow would bury it. Otherwise a Raft
+    // group is probably unavailable, and its many flows must not each hold up the others in turn.
     if (this.#stalledBytes > stalledBytes) {
-      const isBehind = this.#responseMs > this.#unloadedResponseMs + QUEUEING_MS_MAX;
+      const isBehind =
+        this.#responseMs > this.#unloadedResponseMs + QUEUEING_MS_MAX || this.#hasUnsentBytes();
       const doubledBytes = Math.min(WINDOW_BYTES.max, 2 * this.#limitBytes);
       this.#limitBytes = isBehind ? WINDOW_BYTES.min : doubledBytes;
     }
@@ -223,16 +240,16 @@ export class SendWindow {
     // A request that starts may leave at once, so loop instead of recursing.
     if (this.#isAdmitting) return;
     this.#isAdmitting = true;
+    this.#waitedMs = this.#timers.nowMs();
     try {
       for (let next = this.#next(); next !== undefined; next = this.#next()) this.#start(next);
     } finally {
       this.#isAdmitting = false;
     }
-    if (!this.#hasBacklog()) this.#backlogSinceMs = Number.POSITIVE_INFINITY;
-    if (this.#waiting.size > 0) return;
-    this.#isOverloaded = false;
-    this.#cancelCheck?.();
-    this.#cancelCheck = undefined;
+    if (this.#waiting.size === 0) {
+      this.#cancelCheck?.();
+      this.#cancelCheck = undefined;
+    } else if (!this.#hasBacklog()) this.#backlogSinceMs = Number.POSITIVE_INFINITY;
   }
 
   #next(): WindowTicket | undefined {

@@ -7,6 +7,7 @@ import { createTestCluster, type TestRequest, type Verdict } from "../testing/in
 
 const BYTES_PER_MS = 1_049;
 const BODY = new Uint8Array(131_072);
+const LARGE_BODY = new Uint8Array(250_000);
 const QUEUES = Array.from({ length: 12 }, (_, at) => `q${at}`);
 const TIMEOUT_MS = 15_000;
 
@@ -33,7 +34,7 @@ function withSlowSends(transport: Transport, drops: (frame: Buffer) => boolean):
   return { ...transport, connect };
 }
 
-async function start() {
+async function start(batch: { maxBytes?: number } = { maxBytes: BODY.length }) {
   const rules = {
     verdict: (_request: TestRequest): Verdict => "answer",
     drops: (_frame: Buffer) => false,
@@ -43,7 +44,7 @@ async function start() {
     endpoints: cluster.endpoints,
     transport: withSlowSends(cluster.transport, (frame) => rules.drops(frame)),
     timeoutMs: TIMEOUT_MS,
-    batch: { maxBytes: BODY.length },
+    batch,
   });
   onTestFinished(() => client.close());
   for (const name of [...QUEUES, "quiet"]) await client.createQueue(name);
@@ -89,6 +90,19 @@ test("at three times the capacity, the excess is refused and not stored, and a q
   expect(THROTTLED).toBeGreaterThan(480);
   expect(await stored()).toBeLessThanOrEqual(ok + DEADLINE_EXCEEDED);
   expect(await count(quiet)).toEqual({ ok: 40 });
+});
+
+test("a single queue at eight times the capacity keeps getting confirmations", async () => {
+  const { cluster, client } = await start({});
+  const sends: Promise<string>[] = [];
+  for (let step = 0; step < 320; step++) {
+    for (let left = 4; left > 0; left--) sends.push(outcomeOf(client.queue("q0").send(LARGE_BODY)));
+    await cluster.advance(125);
+  }
+  await cluster.advance(TIMEOUT_MS + 5_000);
+  const { ok = 0 } = await count(sends);
+  expect(ok).toBeGreaterThan(40 * 4);
+  expect((await client.describeQueue("q0")).available - ok).toBeLessThan(20);
 });
 
 test("a load at twice the capacity is stored if it ends in time, even after an overload", async () => {

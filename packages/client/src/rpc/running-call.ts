@@ -324,18 +324,17 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
 
   /** Returns true if the send may be written now. Otherwise the window repeats the attempt, or the call has ended. */
   #passWindow(send: WindowedSend, { sendWindow }: Connection): boolean {
-    if (send.bytes === 0) {
-      this.fail(new KQueueyError("CANCELLED", "every send of the batch has ended"));
-      return false;
-    }
     // An uncertain attempt must be repeated while the cluster still remembers its request id.
     const hasFailed = this.#lastError !== undefined && !isRefusal(this.#lastError);
     const isExempt = this.#mayHaveHappened || hasFailed || send.isExempt;
     if (isExempt || this.#ticket?.window !== sendWindow) this.#leaveWindow();
-    if (isExempt) return true;
-    send.onEnter(sendWindow);
-    this.#ticket ??= sendWindow.enter(send, () => this.#attempt(undefined));
-    return this.#ticket?.state !== "waiting";
+    if (!isExempt) {
+      send.onEnter(sendWindow);
+      this.#ticket ??= sendWindow.enter(send, () => this.#attempt(undefined));
+    }
+    if (send.bytes > 0) return this.#ticket?.state !== "waiting";
+    this.fail(new KQueueyError("CANCELLED", "every send of the batch has ended"));
+    return false;
   }
 
   #leaveWindow(): void {
@@ -385,12 +384,10 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     }
     // The last error names what is unavailable, such as one partition, and many callers log only the message.
     const why = last === undefined ? "" : `; an earlier attempt failed with: ${last.message}`;
-    const ahead = isBehindSends
-      ? "sends of this client that the node has not answered"
-      : "other calls of this client; see maxCallsInFlight";
-    const message = hasStarted
-      ? `timed out: no response within ${timeoutMs} ms${why}`
-      : `timed out after ${timeoutMs} ms behind ${ahead}`;
+    const waited = isBehindSends
+      ? "timed out behind sends of this client that the node has not answered"
+      : `timed out after ${timeoutMs} ms behind other calls of this client; see maxCallsInFlight`;
+    const message = hasStarted ? `timed out: no response within ${timeoutMs} ms${why}` : waited;
     const details = { timeoutMs, mayHaveHappened: this.#firstSentMs !== undefined };
     const options = last === undefined ? { details } : { details, cause: last };
     this.fail(new KQueueyError("DEADLINE_EXCEEDED", message, options));
