@@ -38,7 +38,7 @@ describe("help", () => {
 
   it("version --json includes the version of Node.js", async () => {
     const { out } = await setUp().run("version", "--json");
-    expect(JSON.parse(out)).toEqual({ version: "1.3.0", node: process.versions.node });
+    expect(JSON.parse(out)).toEqual({ version: "2.0.0", node: process.versions.node });
   });
 
   it("running without arguments prints the short help, and help --all adds the exit codes", async () => {
