@@ -53,10 +53,14 @@ export class SubscriptionAdmin {
     topic: string,
     options: SubscribeOptions,
   ): ReturnType<TopicApi["subscribe"]> {
-    const { subscription, ...effect } = await this.#store(context, topic, options, (before) => ({
-      ...planSubscribe(topic, context.principal, options, before),
-      copyPolicy: this.#copyPolicy(options, before),
-    }));
+    const { subscription, ...effect } = await this.#store(context, topic, options, (before) =>
+      planSubscribe(
+        topic,
+        context.principal,
+        { ...options, copyPolicy: this.#copyPolicy(options, before) },
+        before,
+      ),
+    );
     // Another call has removed the subscription since it was stored.
     if (subscription === undefined) throw subscriptionNotFound(topic, options);
     return { subscription: describeSubscription(topic, subscription), ...effect };
@@ -185,20 +189,21 @@ export class SubscriptionAdmin {
 function planSubscribe(
   topic: string,
   principal: string,
-  options: SubscribeOptions,
+  options: SubscribeOptions & { readonly copyPolicy: Subscription["copyPolicy"] },
   before: Subscription | undefined,
 ): SubscriptionSettings {
-  const { queue, rights } = options;
+  const { queue, rights, copyPolicy } = options;
   const isTakeover = before !== undefined && takesOver(principal, rights, before);
   const base = before === undefined || isTakeover ? defaultSettings(options, principal) : before;
   const given = {
     ...changedSettings(topic, base, options, rights),
     isQueueTrusted: base.isQueueTrusted || (rights?.maySendTo(queue) ?? true),
+    copyPolicy,
   };
   if (before === undefined) return given;
   if (isTakeover && rights?.policyAllowsCopies?.(queue) === false) {
     // The caller counts as the creator, so only a Deny in the topic's policy refuses the replacement.
-    if (differingSetting(before, given) !== undefined)
+    if (differingSetting(before, given) !== undefined || before.copyPolicy !== copyPolicy)
       rights.checkChange({ ...before, createdBy: principal }, given);
     return given;
   }
@@ -212,8 +217,8 @@ function planSubscribe(
       (before.isDeadLetterTrusted && before.deadLetterQueue === given.deadLetterQueue),
   };
   const attribute = differingSetting(before, after);
-  if (attribute === undefined) return after;
-  if (options.ifDifferent === "fail") {
+  if (attribute === undefined && before.copyPolicy === copyPolicy) return after;
+  if (attribute !== undefined && options.ifDifferent === "fail") {
     const text = `the subscription of queue ${queue} to topic ${topic} already exists with a different value of ${attribute}: change the subscription instead`;
     throw new KQueueyError("SUBSCRIPTION_EXISTS", text, { details: { attribute } });
   }
