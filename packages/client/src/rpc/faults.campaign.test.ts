@@ -303,6 +303,17 @@ describe("limits and cancellation", () => {
     await Promise.all(polls);
   });
 
+  test("a send that a node may have stored in part does not fail with THROTTLED", async () => {
+    const { cluster, queue, requests, rules } = await start({ timeoutMs: 1_000 });
+    const partial = new KQueueyError("UNAVAILABLE", "some messages may have been stored");
+    const throttled = new KQueueyError("THROTTLED", "slow down");
+    rules.verdict = () => (requests.length === 1 ? partial : throttled);
+    const results = ["a", "b"].map((body) => queue.send(body).catch((error: unknown) => error));
+    await cluster.advance(2_000);
+    const uncertain = { code: "DEADLINE_EXCEEDED", details: { mayHaveHappened: true } };
+    expect(await Promise.all(results)).toMatchObject([uncertain, uncertain]);
+  });
+
   test("a throttled call is retried no sooner than retryAfterMs", async () => {
     const { cluster, queue, requests, rules } = await start();
     const details = { retryAfterMs: 500 };

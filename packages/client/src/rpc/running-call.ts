@@ -104,6 +104,8 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
   #immediateRetries = 0;
   #firstSentMs: number | undefined;
   #mayHaveHappened: boolean;
+  /** A node reports a send that it has stored in part as `UNAVAILABLE`, so such a send must not end with a refusal. */
+  #mayBePartial = false;
   #lastError: KQueueyError | undefined;
   /** Whether the call has failed to reach a leader since its timeout last started. */
   #hasSeenOutage = false;
@@ -213,6 +215,7 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     const connection = this.#connection;
     this.#id = undefined;
     this.#mayHaveHappened ||= mayHaveHappened;
+    this.#mayBePartial ||= this.#call.send !== undefined && error.code === "UNAVAILABLE";
     const mayDrop = this.#call.isOptional === true && !this.#mayHaveHappened;
     if (!RETRYABLE_CODES.has(error.code) || (mayDrop && error.code === "THROTTLED")) {
       this.fail(error);
@@ -326,7 +329,7 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
   #passWindow(send: WindowedSend, { sendWindow }: Connection): boolean {
     // An uncertain attempt must be repeated while the cluster still remembers its request id.
     const hasFailed = this.#lastError !== undefined && !isRefusal(this.#lastError);
-    const isExempt = this.#mayHaveHappened || hasFailed || send.isExempt;
+    const isExempt = this.#mayHaveHappened || this.#mayBePartial || hasFailed || send.isExempt;
     if (isExempt || this.#ticket?.window !== sendWindow) this.#leaveWindow();
     if (!isExempt) {
       send.onEnter(sendWindow);
@@ -376,7 +379,8 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     const last = this.#lastError;
     const isBehindSends = this.#ticket?.state === "waiting";
     const hasStarted = (this.#hasPermit && !isBehindSends) || last !== undefined;
-    if (this.#id === undefined && !this.#mayHaveHappened && hasStarted) {
+    const isUncertain = this.#mayHaveHappened || (this.#mayBePartial && isRefusal(last));
+    if (this.#id === undefined && !isUncertain && hasStarted) {
       // No request is in flight and no attempt can have taken effect. Report why the last attempt failed, or that no
       // node is reachable, because either is more useful than a timeout error.
       this.fail(last ?? this.#pool.unreachableError());
