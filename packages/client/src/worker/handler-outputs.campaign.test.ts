@@ -192,6 +192,32 @@ describe("follow-up messages and results", () => {
     },
   );
 
+  test.for(["timeout", "stop"])(
+    "an ack in onError stores no follow-up message of a handler that a %s has cut short",
+    async (cause) => {
+      const { kq, client, queue } = await startJobCluster();
+      await queue.send("a");
+      const worker = queue.work(
+        (_, { send, signal }) => {
+          send("other", "first half");
+          return new Promise((resolve) =>
+            signal.addEventListener("abort", () => resolve(undefined)),
+          );
+        },
+        {
+          onError: (_, message) => void message?.ack(),
+          stopTimeoutMs: 2_000,
+          ...(cause === "timeout" && { handlerTimeoutMs: 100 }),
+        },
+      );
+      await kq.advance(500);
+      const stopped = worker.stop();
+      await kq.advance("5s");
+      await stopped;
+      expect([await textsIn(client, "q"), await textsIn(client, "other")]).toEqual([[], []]);
+    },
+  );
+
   test("an ack in onError stores no follow-up message of a failed job of a batch", async () => {
     const { kq, client, queue } = await startJobCluster();
     await queue.sendBatch(["a", "b"]);

@@ -101,7 +101,11 @@ export class HandlerRunner {
         const details = { handlerTimeoutMs, messageId: message.id };
         const error = new KQueueyError("DEADLINE_EXCEEDED", text, { details });
         this.failed += 1;
+        // An acknowledgement in `onError` must send nothing, but the handler may still finish with its follow-ups.
+        const { followUps } = running;
+        running.followUps = undefined;
         this.#deps.report(error, message);
+        running.followUps = followUps;
         running.abort(error, "timeout");
         this.#deps.overdue.timedOut(running);
       });
@@ -133,7 +137,9 @@ export class HandlerRunner {
     const { message, abortReason } = running;
     if (isUnfinished(this.returnEnd, running)) {
       running.span?.fail(abortReason);
-      this.#deps.reportDiscarded(unfinishedError(abortReason, hasOutputs(running, value)), message);
+      const error = unfinishedError(abortReason, hasOutputs(running, value));
+      running.followUps = undefined;
+      this.#deps.reportDiscarded(error, message);
       this.handlerThrew(running, abortReason);
       return;
     }
