@@ -36,6 +36,18 @@ test("a store whose attempts a user has chosen stands for its own dead letters",
   expect(await locate("other")).toEqual({ store: "other.dead", source: "other" });
 });
 
+test("a store whose attempts are turned off stands for the dead letters that it stores", async () => {
+  const { client, locate } = await start(SHARED);
+  await client.setQueueAttributes("other", { attempts: 0 });
+  expect(await locate("other")).toEqual({ store: "other" });
+});
+
+test("an attribute of a live job does not make a queue with attempts a store", async () => {
+  const { client, locate } = await start({ attempts: 1 });
+  await client.queue("other").send({ body: "live", attributes: { DeadLetterSource: "q" } });
+  expect(await locate("other")).toEqual({ store: "other.dead", source: "other" });
+});
+
 test("the dead letters that remain after attempts is turned off are found and listed", async () => {
   const cluster = await start({ attempts: 1 });
   const { client, locate } = cluster;

@@ -55,13 +55,17 @@ export async function locateDeadLetters(
   }
   const { attributes } = await reader.describeQueue({ queue, omitCounts: true });
   const store = attributes?.deadLetter?.queue ?? (await findManagedQueue(reader, queue));
+  const hasPolicy = attributes?.deadLetter !== undefined;
   const mayBeStore =
     store === undefined ||
-    (attributes?.jobs?.attempts === defaultAttempts(false) &&
+    ((!hasPolicy || attributes.jobs?.attempts === defaultAttempts(false)) &&
       sizeOf(await reader.describeQueue({ queue: store })) === 0);
-  if (mayBeStore && (await storesDeadLetters(reader, queue, isNamed))) return { store: queue };
+  // A live job may have any attribute, so only the cluster's record shows that a queue with attempts is a store.
+  const readSource = hasPolicy ? recordedSourceOf : sourceOf;
+  if (mayBeStore && (await storesDeadLetters(reader, queue, isNamed, readSource)))
+    return { store: queue };
   if (store === undefined) return undefined;
-  return attributes?.deadLetter === undefined ? { store } : { store, source: queue };
+  return hasPolicy ? { store, source: queue } : { store };
 }
 
 /** Returns the queue that stores the messages which have failed in `queue`, if there is one. */
@@ -86,8 +90,9 @@ async function storesDeadLetters(
   reader: ClusterReader,
   queue: string,
   isNamed: () => Promise<boolean>,
+  readSource: typeof sourceOf,
 ): Promise<boolean> {
-  const isFirst = await startsWithDeadLetter(reader, queue).catch(
+  const isFirst = await startsWithDeadLetter(reader, queue, readSource).catch(
     (error: unknown) => ignoring(reader, "ACCESS_DENIED")(error) ?? true,
   );
   if (isFirst === true) return true;
@@ -100,10 +105,15 @@ async function storesDeadLetters(
 export async function startsWithDeadLetter(
   reader: ClusterReader,
   queue: string,
+  readSource: typeof sourceOf = sourceOf,
 ): Promise<boolean | undefined> {
   const request = { queue, state: "all", limit: 1, bodyBytes: 0 };
   const [first] = (await reader.peekMessages(request)).messages;
-  return first && sourceOf(first) !== undefined;
+  return first && readSource(first) !== undefined;
+}
+
+function recordedSourceOf({ deadLetterSource }: PeekedMessage): string | undefined {
+  return deadLetterSource;
 }
 
 /** Returns whether a queue or a subscription sends its dead letters to this queue. */
