@@ -21,5 +21,6 @@ export {
   describeRemoval,
   describeRetentionChange,
   formatAmount,
+  mayDropBacklog,
   type Removal,
 } from "./admin/removals.ts";

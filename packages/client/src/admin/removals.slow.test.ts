@@ -5,7 +5,12 @@ import { expect, test } from "vitest";
 import { deadLetter, startJobCluster, textsIn } from "../../test/job-cluster.ts";
 import type { NewQueueAttributes } from "../index.ts";
 import { readerOf } from "./admin-reader.ts";
-import { describeRemoval, describeRetentionChange, type Removal } from "./removals.ts";
+import {
+  describeRemoval,
+  describeRetentionChange,
+  mayDropBacklog,
+  type Removal,
+} from "./removals.ts";
 
 const DELETE = { kind: "deleteQueue", queue: "q" } as const;
 const PURGE = { kind: "purgeQueue", queue: "q" } as const;
@@ -67,6 +72,16 @@ test("waiting copies outlive their topic, and arrive as the description says", a
   await client.deleteTopic("events");
   await client.setQueueAttributes(queue.name, { maxMessages: null });
   await kq.until(async () => (await textsIn(client, "q")).length === 6, "1m");
+});
+
+test("the copies for a full queue may be dropped unless the subscription keeps them, as none does on 1.3.0", () => {
+  const states = ["ok", "full", "missing"];
+  expect(states.map((state) => mayDropBacklog({ state }))).toEqual([false, true, true]);
+  expect(states.map((state) => mayDropBacklog({ state, keepsCopies: true }))).toEqual([
+    false,
+    false,
+    true,
+  ]);
 });
 
 test("waiting copies outlive their queue, until its subscription ends", async () => {

@@ -151,7 +151,7 @@ async function describePurge(reader: ClusterReader, queue: string): Promise<stri
   ]);
 }
 
-/** Describes the end of one subscription, or of all. Only the copies for a queue that no longer exists are deleted. */
+/** Describes the end of one subscription, or of all. */
 async function describeUnsubscription(
   reader: ClusterReader,
   topic: string,
@@ -161,16 +161,29 @@ async function describeUnsubscription(
   const tolerated = queue === undefined ? [] : (["TOPIC_NOT_FOUND"] as const);
   const all =
     (await subscriptionsOf(reader, topic, queue).catch(ignoring(reader, ...tolerated))) ?? [];
-  const missing = all.filter(({ state }) => state === "missing");
-  const deleted = backlogOf(missing);
-  const kept = backlogOf(all.filter(({ state }) => state !== "missing"));
+  const deleted = backlogOf(all.filter(({ state }) => state === "missing"));
+  const atRisk = backlogOf(all.filter((each) => each.state !== "missing" && mayDropBacklog(each)));
+  const kept = backlogOf(all.filter((each) => !mayDropBacklog(each)));
   return sentences([
     listed("Deletes", [
       formatAmount(all.filter(({ isDraining }) => !isDraining).length, "subscription"),
       deletedCopies(deleted),
     ]),
     kept !== undefined && kept.count > 0 && `${formatAmount(kept, COPY)} will still be delivered.`,
+    atRisk !== undefined && atRisk.count > 0 && `${formatAmount(atRisk, COPY)} may be dropped.`,
   ]);
+}
+
+/**
+ * Whether the waiting copies of a subscription may be lost if it ends. A leader of release 1.3.0 drops those for a full
+ * queue, and no subscription keeps its copies while the cluster may have such a leader.
+ */
+export function mayDropBacklog(subscription: {
+  readonly state?: string | undefined;
+  readonly keepsCopies?: boolean | undefined;
+}): boolean {
+  const { state, keepsCopies } = subscription;
+  return state === "missing" || (state === "full" && keepsCopies !== true);
 }
 
 async function describeDiscard(

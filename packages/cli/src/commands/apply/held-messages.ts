@@ -1,5 +1,6 @@
 /** Counts the messages that a deletion would destroy. A count that cannot be read is an error, and never 0. */
 import type { QueueDescription, Subscription, SubscriptionDescription } from "@kqueuey/client";
+import { mayDropBacklog } from "@kqueuey/client/shared";
 import { KQueueyError, managedQueueNameOf, ownerOfManagedQueue } from "@kqueuey/contract";
 import { ignoreMissingTopic } from "../../cluster/topic-lists.ts";
 import { formatCount, formatMessages } from "../../render/table.ts";
@@ -36,14 +37,14 @@ export async function heldByQueue(
   };
 }
 
-/** Counts the copies for deleted queues, which are dropped if one or all subscriptions of their topic end. */
+/** Counts the copies that may be dropped if one or all subscriptions of their topic end. */
 export async function heldByTopic(
   deps: ClusterDeps,
   topic: string,
   queue?: string,
 ): Promise<HeldMessages> {
   const isDropped = (each: SubscriptionDescription): boolean =>
-    each.state === "missing" && (queue === undefined || each.queue === queue);
+    mayDropBacklog(each) && (queue === undefined || each.queue === queue);
   return { [WAITING]: await backlogOf(deps, topic, isDropped) };
 }
 
