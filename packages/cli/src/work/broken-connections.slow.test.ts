@@ -7,6 +7,7 @@ import { Socket } from "node:net";
 import { batchHandler, type MessageHandler, type NewQueueAttributes } from "@kqueuey/client";
 import { startTestCluster } from "@kqueuey/client/testing";
 import { afterEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { Unavailable } from "./application.ts";
 import { APPLICATION_CRASHES } from "./broken-connections.ts";
 import { HttpApplication } from "./http-application.ts";
 import { BrokenConnection, HttpEndpoint } from "./http-endpoint.ts";
@@ -20,6 +21,20 @@ const CRASH_MS = 1_000;
 const ignore = (): void => undefined;
 
 afterEach(() => void vi.restoreAllMocks());
+
+test("a connection that breaks during a shutdown uses no attempt, even with large attributes", async () => {
+  const kq = await startTestCluster();
+  onTestFinished(() => kq.stop());
+  const client = kq.client();
+  await client.createQueue("q");
+  await client.queue("q").send({ body: "job", attributes: { large: "x".repeat(5_000) } });
+  const messages = await client.queue("q").receive();
+  vi.spyOn(HttpEndpoint.prototype, "post").mockRejectedValue(new BrokenConnection("reset"));
+  const options = { headers: {}, jobTimeoutMs: 1_000, stopping: AbortSignal.abort(), log: ignore };
+  const application = new HttpApplication(new URL("http://127.0.0.1:1/"), options);
+  const runs = messages.map((message) => application.run(message, new AbortController().signal));
+  await expect(Promise.all(runs)).rejects.toThrow(Unavailable);
+});
 
 /** Starts a worker. Its application needs `jobMs` for a request, and a body with "poison" crashes it after a second. */
 async function start(

@@ -110,8 +110,7 @@ export class BrokenConnections {
 
   /** Returns true if the request is repeated without using an attempt. */
   #recordBreak(ids: readonly string[], isRepeat: boolean, ranAlone: boolean): boolean {
-    // The application is usually stopped together with its worker.
-    this.#throwIfStopping();
+    this.throwIfStopping();
     this.forgetProbe();
     const isFreeBatch = ids.length > 1 && !isRepeat;
     const freeBreaks = ranAlone ? 1 : 2;
@@ -126,7 +125,7 @@ export class BrokenConnections {
   }
 
   async #checkIsUp(): Promise<void> {
-    this.#throwIfStopping();
+    this.throwIfStopping();
     if (this.#probe === undefined || this.#probe.expiresMs < performance.now())
       this.#probe = { problem: this.#probeTwice(), expiresMs: Number.POSITIVE_INFINITY };
     const probe = this.#probe;
@@ -141,7 +140,8 @@ export class BrokenConnections {
     return this.#endpoint.probe();
   }
 
-  #throwIfStopping(): void {
+  /** The application is usually stopped together with its worker, so a break during a shutdown uses no attempt. */
+  throwIfStopping(): void {
     if (this.#stopping.aborted) throw new Unavailable("the worker is stopping");
   }
 }

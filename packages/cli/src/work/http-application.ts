@@ -109,6 +109,7 @@ export class HttpApplication implements Application, BatchApplication {
     } catch (error) {
       const isRefusal = error instanceof StatusFailure && HEADER_REFUSALS.has(error.status);
       if (!isRefusal && !(error instanceof BrokenConnection)) throw error;
+      if (!isRefusal) this.crashes.throwIfStopping();
       // The advice comes first, because the stored reason is truncated.
       const advice = `if the server refuses ${attributeBytes} bytes of attributes in a header, ${LARGE_ATTRIBUTES_ADVICE}`;
       throw new JobFailure(`${error.name} (${advice})`, error.message);
