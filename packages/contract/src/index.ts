@@ -156,6 +156,7 @@ export {
 } from "./managed-queues.ts";
 export {
   ATTRIBUTE_NAME,
+  BODY_ENCODING_ATTRIBUTE,
   describeInvalidAttributes,
   describeInvalidContent,
   EMPTY_BODY,

@@ -110,6 +110,20 @@ test("a queue is not moved to its own SQS URL", async () => {
   expect(mover.output).toContain("the source and the target are the same");
 });
 
+test("a binary body keeps its bytes when it is moved from the SQS URL of a KQueuey queue", async () => {
+  const node = (await sharedCluster()).url(1);
+  await using client = createClient({ endpoints: [node] });
+  await client.createQueue("binary");
+  await client.createQueue("binary-target");
+  const body = Uint8Array.of(0xff, 0, 0xfe);
+  await client.queue("binary").send({ body });
+  const args = ["move", `${node}/000000000000/binary`, "binary-target", "--endpoint", node];
+  const mover = new Program(args, { env: { AWS_PROFILE: "", ...ENV } });
+  onTestFinished(() => mover.kill());
+  const [moved] = await client.queue("binary-target").receive({ waitMs: 20_000 });
+  expect([Array.from(moved?.body ?? []), moved?.attributes]).toEqual([[...body], {}]);
+});
+
 /** Starts moto, and creates the queue on both sides. */
 async function setUp(skip: TestContext["skip"], queue: string) {
   const python = join(requireTool(TOOLS.moto, skip), "bin", "python");

@@ -12,7 +12,12 @@ import {
   type MessageSystemAttributeName,
   ReceiveMessageCommand,
 } from "@aws-sdk/client-sqs";
-import { FAN_IN_RECEIVE_ATTRIBUTES, KQueueyError, STRICT_LIMITS } from "@kqueuey/contract";
+import {
+  BODY_ENCODING_ATTRIBUTE,
+  FAN_IN_RECEIVE_ATTRIBUTES,
+  KQueueyError,
+  STRICT_LIMITS,
+} from "@kqueuey/contract";
 import type { CliContext } from "../environment.ts";
 import { keyOf, type MovedMessage, sizeOf } from "./message.ts";
 import type { QueueTraits, ReadOptions, Remainder, SideDeps, Source } from "./sides.ts";
@@ -214,7 +219,9 @@ export class SqsSource implements Source {
     const { url } = this.#queue;
     if (id === undefined || handle === undefined || body === undefined)
       throw new KQueueyError("INVALID_MESSAGE", `${url} has returned an incomplete message`);
-    const attributes = Object.entries(message.MessageAttributes ?? {}).map(
+    const { [BODY_ENCODING_ATTRIBUTE]: encoding, ...others } = message.MessageAttributes ?? {};
+    const isEncoded = encoding?.StringValue === "base64";
+    const attributes = Object.entries(isEncoded ? others : (message.MessageAttributes ?? {})).map(
       ([name, { DataType: type = "String", BinaryValue, StringValue = "" }]) =>
         [name, { type, value: BinaryValue ?? StringValue }] as const,
     );
@@ -228,7 +235,7 @@ export class SqsSource implements Source {
       expiresAtMs: undefined,
       fanInRole: roleOf(system ?? {}),
       content: {
-        body: Buffer.from(body),
+        body: Buffer.from(body, isEncoded ? "base64" : "utf8"),
         attributes: Object.fromEntries(attributes),
         traceHeader: system?.AWSTraceHeader,
         groupId: system?.MessageGroupId,

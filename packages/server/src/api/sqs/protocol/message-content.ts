@@ -3,6 +3,7 @@
  * can send bytes that are not UTF-8, and characters that the XML of the Query protocol forbids.
  */
 import { decodeUtf8, encodeUtf8 } from "@kqueuey/base";
+import { BODY_ENCODING_ATTRIBUTE } from "@kqueuey/contract";
 import type { MessageAttribute } from "../../../broker/broker.ts";
 import { encodeBase64 } from "../../aws/base64.ts";
 import { hasAllowedCharacters } from "../../aws/characters.ts";
@@ -18,7 +19,7 @@ export interface SqsContent {
 }
 
 const BASE64_MARK: MessageAttribute = {
-  name: "kqueuey.bodyEncoding",
+  name: BODY_ENCODING_ATTRIBUTE,
   type: "String",
   value: encodeUtf8("base64"),
 };
