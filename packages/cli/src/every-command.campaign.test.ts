@@ -93,4 +93,11 @@ describe("lazily loaded server commands", () => {
     expect({ code, err }).toEqual({ code: 0, err: "" });
     expect(out).toContain("nodeId: 7");
   });
+
+  it("the configuration that is printed as JSON has no join token", async () => {
+    const join = ["--join", "http://127.0.0.1:7101", "--token", "kqj_secret"];
+    const { out } = await runCommand(["serve", ...join, "--print-config", "--json"]);
+    expect(out).toContain("127.0.0.1:7101");
+    expect(out).not.toContain("kqj_secret");
+  });
 });

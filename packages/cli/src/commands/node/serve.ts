@@ -101,7 +101,8 @@ async function serve(
   const declarations =
     declare === undefined ? undefined : readDeclarations(declare, context.readFile);
   if (printAndExit === true) {
-    const values = CONFIG_FIELDS.map(({ key }) => [key, loaded.config[key]] as const);
+    const shown = { ...loaded.config, token: undefined };
+    const values = CONFIG_FIELDS.map(({ key }) => [key, shown[key]] as const);
     context.out(json === true ? renderJson(Object.fromEntries(values)) : printConfig(loaded));
     return;
   }
