@@ -4,8 +4,9 @@
  * See docs/internals/wire.md.
  */
 
-import type { ByteReader, ByteWriter, Codec } from "@kqueuey/base";
+import type { ByteReader, Codec } from "@kqueuey/base";
 import {
+  ByteWriter,
   bool,
   clusterTime,
   copied,
@@ -145,18 +146,32 @@ export const INSPECT_RESULT: Codec<InspectResult> = custom(
   writePlainData<InspectResult>,
   (reader) => {
     const value = readPlainData(reader);
-    return isResult(value) ? value : undefined;
+    return isResult(value) && isSafeForTasks(value) ? value : undefined;
   },
 );
 
 /** A result with only the fields of release 1.3.0. It must be the last part of its frame. */
 export const POSITIONAL_RESULT: Codec<InspectResult> = custom(writeResult, readResult);
 
-/** The sender is a member of the cluster, so its fields are trusted to have their declared types. */
 function isResult(value: unknown): value is InspectResult {
   return (
     typeof value === "object" && value !== null && "kind" in value && typeof value.kind === "string"
   );
+}
+
+/**
+ * A wrong field fails only the call that reads it, except in the results that the engine's own tasks read, where it
+ * would stop the node. The positional codec declares every field that they read, and throws for one that is wrong.
+ */
+function isSafeForTasks(result: InspectResult): boolean {
+  if (result.kind === "fates") return typeof result.fates === "string";
+  if (result.kind !== "topics" && result.kind !== "results") return true;
+  try {
+    writeResult(new ByteWriter(), result);
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 function writeResult(writer: ByteWriter, result: InspectResult): void {

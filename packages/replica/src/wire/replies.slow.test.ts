@@ -2,7 +2,7 @@
  * Pins the wire format of the leader's replies, which nodes of different versions exchange. Each reply must keep its
  * recorded bytes, must survive a round trip, and must not be decoded from truncated or extended bytes.
  */
-import { ByteReader, clusterTime, groupId, nodeId } from "@kqueuey/base";
+import { ByteReader, ByteWriter, clusterTime, groupId, nodeId } from "@kqueuey/base";
 import {
   DEFAULT_ATTRIBUTES,
   type GrantedOutcome,
@@ -20,6 +20,7 @@ import type { EngineReply } from "../api/engine-request.ts";
 import type { InspectedMessage, InspectResult } from "../api/inspect-query.ts";
 import { ManualLog } from "../testing/manual-log.ts";
 import { decodeReply, encodePositionalResult, encodeReply } from "./reply.ts";
+import { writePlainData } from "./self-describing.ts";
 
 const id16 = new Uint8Array(16).fill(7);
 const data = Uint8Array.of(5, 6);
@@ -558,6 +559,18 @@ pin(
   { ...REPLY, encode: encodeReply },
   INSPECT_RESULTS.map(([, result]) => ["1f08", { kind: "inspected", result }] as const),
 );
+
+test.each([
+  { kind: "topics" },
+  { kind: "topics", reports: [{ queueId: 1, nextOutboxNumber: 1, rows: [{ id: "7" }] }] },
+  { kind: "results", messages: 3 },
+  { kind: "fates" },
+])("the result %j is rejected, because a task of the engine would read it", (result) => {
+  const writer = new ByteWriter();
+  writer.u8(0x1f);
+  writePlainData(writer, result);
+  expect(REPLY.decode(writer.take())).toBeUndefined();
+});
 
 test("a failure's reason follows its message, and is ignored if it is unknown", () => {
   const plain = { kind: "failed", code: "THROTTLED", message: "later" } as const;
