@@ -464,6 +464,7 @@ export class Courier implements LeaderTask {
   #settle(group: GroupId, number: number, reported: Uint8Array): void {
     const results = reported.slice();
     this.#unansweredSinceMs.delete(group);
+    this.#subscriptions.deferUnsuitable(group, results);
     if (results.some(isRefusal)) this.#recordRefusals(group, number, results);
     this.#deps.followUps.recordResults(group, results);
     const copies = this.#subscriptions.recordResults(group, results);

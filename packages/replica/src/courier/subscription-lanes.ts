@@ -186,18 +186,18 @@ export class SubscriptionLanes {
     return target.kind === "queue" ? target.partitions : undefined;
   }
 
-  /**
-   * Acts on the results of the shipment in flight to a group, and changes each `unsuitable` that is not final to
-   * `omitted`. The map is empty if the shipment has no copies.
-   */
+  /** Changes each `unsuitable` that is not final to `omitted`, in the results of the shipment in flight to a group. */
+  deferUnsuitable(group: GroupId, results: Uint8Array): void {
+    if (!results.includes(DELIVERY.unsuitable)) return;
+    for (const [position, { target }] of this.#deps.machine().transfers.items(group).entries()) {
+      if (results[position] === DELIVERY.unsuitable && this.#targets.acceptsAnySize(target))
+        results[position] = DELIVERY.omitted;
+    }
+  }
+
+  /** Acts on the results of the shipment in flight to a group. The map is empty if the shipment has no copies. */
   recordResults(group: GroupId, results: Uint8Array): LaneResults {
     const { transfers, topics } = this.#deps.machine();
-    if (results.includes(DELIVERY.unsuitable)) {
-      for (const [position, { target }] of transfers.items(group).entries()) {
-        if (results[position] === DELIVERY.unsuitable && this.#targets.acceptsAnySize(target))
-          results[position] = DELIVERY.omitted;
-      }
-    }
     const lanes = resultsByLane(transfers, group, results);
     this.#planned.delete(group);
     for (const [lane, { departing, isFull }] of lanes) {
