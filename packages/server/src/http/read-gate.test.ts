@@ -102,6 +102,14 @@ test("a process whose sends wait for a quorum pauses nothing, even if other call
   iterate(500, 25, { poll: () => expect(paused()).toBe(0) });
 });
 
+test("after one stall, a busy process whose sends wait for a quorum soon pauses nothing again", () => {
+  const { iterate, paused } = setUp(1_000);
+  iterate(1, 300);
+  expect(paused()).toBe(1_000);
+  iterate(120, 25);
+  iterate(500, 25, { poll: () => expect(paused()).toBe(0) });
+});
+
 test("with few unanswered sends, the gate runs no timer", () => {
   expect(setUp(10, UNANSWERED_SENDS_MAX / 2 - 1).timers).toEqual([]);
 });
@@ -126,11 +134,12 @@ test("once half of the sends are answered, the newest connections are resumed fi
 });
 
 test("under a lasting overload, every connection is read within the longest pause, a few at a time", () => {
-  const { clocks, iterate, paused, send, senders } = setUp(60);
+  const { answer, clocks, iterate, paused, send, senders } = setUp(60);
   iterate(1, 300);
   const readMs = new Map(senders.map((sender) => [sender, clocks.nowMs]));
   const poll = (): void => {
-    send(1);
+    answer(2);
+    send(2);
     expect(paused()).toBeGreaterThan(55);
     for (const sender of senders) if (!sender.isPaused) readMs.set(sender, clocks.nowMs);
     expect(clocks.nowMs - Math.min(...readMs.values())).toBeLessThan(PAUSE_MS.max);

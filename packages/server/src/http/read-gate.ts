@@ -6,7 +6,7 @@
  * The gate *engages* when the iterations are slow and the unanswered sends need more than a second. A quorum loss also
  * leaves sends unanswered, but does not slow the iterations. An engaged gate pauses connections whenever too many sends
  * are unanswered, and resumes the newest first, because their callers are the most likely to be still waiting. It
- * disengages when nothing is paused, or when the process has time to spare.
+ * disengages when nothing is paused, when the process has time to spare, or when the sends turn out to be stuck.
  *
  * Invariants:
  * - Only a connection that has carried nothing but sends is paused, and only between two requests.
@@ -42,6 +42,8 @@ const PERIOD_MS = 250;
 const SLOW_ITERATION_MS = 50;
 /** A process has time to spare if its event loop was idle for this share of a period. */
 const SPARE_SHARE = 1 / 2;
+/** Sends that stay too many for this long although the iterations are fast wait for something else than this process. */
+const STUCK_MS = 2_000;
 const CHECK_INTERVAL_MS = 20;
 const RESUMES_PER_CHECK = 16;
 /** These limit the time spent on old pauses, because the served callers must not time out meanwhile. */
@@ -71,6 +73,8 @@ export class ReadGate<Connection extends Pausable> {
   /** Set while the gate runs its checks. */
   #period: Period | undefined;
   #isEngaged = false;
+  /** The last time at which the iterations were slow or few sends were unanswered. */
+  #notStuckMs = 0;
   #isStopped = false;
 
   constructor(deps: ReadGateDeps<Connection>) {
@@ -129,13 +133,16 @@ export class ReadGate<Connection extends Pausable> {
   #pauseIfOverloaded({ sinceMs, idleMs, checks, answered }: Period): void {
     const nowMs = this.#deps.host.monotonicMs();
     const lengthMs = nowMs - sinceMs;
+    if (this.#unanswered < UNANSWERED_SENDS_MAX) this.#notStuckMs = nowMs;
     if (lengthMs >= PERIOD_MS) {
       this.#period = this.#newPeriod();
       const isBusy = this.#period.idleMs - idleMs < lengthMs * SPARE_SHARE;
       const isSlow = lengthMs >= checks * (CHECK_INTERVAL_MS + SLOW_ITERATION_MS);
       const isBehind = this.#unanswered * lengthMs > answered * NEW_WORK_WAITS.waitMs;
+      if (isSlow) this.#notStuckMs = nowMs;
       // A process that has used up its CPU quota is slow although its event loop may seem idle.
-      const staysEngaged = this.#isEngaged && this.#paused.length > 0 && (isBusy || isSlow);
+      const isNeeded = isSlow || (isBusy && nowMs - this.#notStuckMs < STUCK_MS);
+      const staysEngaged = this.#isEngaged && this.#paused.length > 0 && isNeeded;
       this.#isEngaged = staysEngaged || (isSlow && isBehind);
     }
     if (!this.#isEngaged || this.#unanswered < UNANSWERED_SENDS_MAX) return;
