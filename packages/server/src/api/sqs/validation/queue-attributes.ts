@@ -5,6 +5,7 @@ import {
   QUEUE_ATTRIBUTES,
   withScopeAdvice,
 } from "@kqueuey/contract";
+import { RETENTION_OFF_MS } from "@kqueuey/queue";
 import { parsePolicy } from "../../../auth/policy/policy-document.ts";
 import { isAccessPolicy, normalizePolicy } from "../../../auth/policy/policy-validation.ts";
 import { checkJobAttributes } from "../../../broker/attributes/job-attributes.ts";
@@ -87,7 +88,12 @@ export function readAttributeChanges(
   for (const [name, text] of texts) {
     const number = NUMBERS.get(name);
     if (number !== undefined) {
-      attributes[number.key] = readNumber(name, text, number.range(limits)) * number.scale;
+      // A retention that is off is reported as this period, so a program that copies attributes can set it again.
+      const isOff =
+        number.key === "retentionMs" && text === String(RETENTION_OFF_MS / number.scale);
+      attributes[number.key] = isOff
+        ? RETENTION_OFF_MS
+        : readNumber(name, text, number.range(limits)) * number.scale;
     } else if (name === PARTITIONS) {
       attributes.partitions = readPartitions(text);
     } else if (name === "RedrivePolicy") {
