@@ -31,6 +31,7 @@ import {
   fencingToken,
   NO_REQUEST_ID,
   type QueueAttributeChanges,
+  type QueueAttributes,
   queueId,
   type RequestId,
   type SendMessage,
@@ -120,7 +121,12 @@ export type TestCommand = { readonly id?: TestRequest } & (
       readonly perSecond?: number | undefined;
     }
   | { readonly op: "cancelMove"; readonly queue: number; readonly task: number }
-  | { readonly op: "reserve"; readonly name: string; readonly group?: number }
+  | {
+      readonly op: "reserve";
+      readonly name: string;
+      readonly group?: number;
+      readonly attributes?: Partial<QueueAttributes>;
+    }
   | { readonly op: "init"; readonly secret: number }
   | { readonly op: "raise"; readonly level: number }
   | TransferCommand
@@ -346,7 +352,7 @@ function encodeAdministration(command: Administration, requestId: RequestId): vo
         requestId,
         name: command.name,
         group: groupId(command.group ?? 0),
-        attributes: DEFAULT_ATTRIBUTES,
+        attributes: { ...DEFAULT_ATTRIBUTES, ...command.attributes },
         extra: none,
         tags: none,
       });

@@ -1,7 +1,8 @@
 /** Tests the longest retention period, which never ends from feature level 10. */
+import { groupId } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { RETENTION_OFF_MS } from "../src/index.ts";
-import { resumed } from "./driver.ts";
+import { MANAGED_QUEUE_ID, RETENTION_OFF_MS } from "../src/index.ts";
+import { driverAtLevel, resumed } from "./driver.ts";
 import { JobDriver } from "./job-driver.ts";
 
 class Level9Driver extends JobDriver {
@@ -28,6 +29,17 @@ test.each([
   driver.run([{ op: "raise", level }]);
   driver.advance(RETENTION_OFF_MS + 2_000);
   expect(driver.depth()).toEqual([left, 0, 0]);
+});
+
+test("level 10 also turns off the retention of a managed queue that is still being created", () => {
+  const driver = driverAtLevel(9);
+  const deadLetter = { queueId: MANAGED_QUEUE_ID, group: groupId(0), maximumReceives: 3 };
+  const attributes = { retentionMs: RETENTION_OFF_MS, deadLetter };
+  driver.run([{ op: "reserve", name: "q", attributes }]);
+  const retentionMs = () => driver.machine.findQueue("q.dead")?.creation?.attributes.retentionMs;
+  expect(retentionMs()).toBe(14 * 86_400_000);
+  driver.run([{ op: "raise", level: 10 }]);
+  expect(retentionMs()).toBe(RETENTION_OFF_MS);
 });
 
 test("a retention period that is set later applies to the stored messages", () => {

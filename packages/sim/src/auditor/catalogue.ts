@@ -89,7 +89,8 @@ export class AuditedCatalogue {
   *managedQueues(): Iterable<readonly [managed: number, owner: number]> {
     for (const [name, ownerName] of this.managedNames) {
       const [managed, owner] = [this.#byName.get(name), this.#byName.get(ownerName)];
-      if (managed?.state === "active" && owner !== undefined) yield [managed.id, owner.id];
+      if (managed !== undefined && managed.state !== "deleting" && owner !== undefined)
+        yield [managed.id, owner.id];
     }
   }
 

@@ -62,7 +62,8 @@ export class RemoteQueues {
   setRetention(id: number, retentionMs: number): void {
     const queue = must(this.#queues.get(id), "a remote queue");
     queue.retentionMs = retentionMs;
-    queue.version += 1;
+    // A queue that is only reserved has no version yet.
+    if (queue.version > 0) queue.version += 1;
   }
 
   /** Whether a deleted topic of this name may still accept publishes, so that the name cannot be reused yet. */
@@ -109,6 +110,7 @@ export class RemoteQueues {
       jobs,
       isFifo: attributes.deduplicationScope !== undefined,
     });
+    queue.retentionMs = attributes.numbers.get("retentionMs");
     this.#queues.set(id, queue);
     if (partitions === 0) return;
     queue.generations = new Generations();

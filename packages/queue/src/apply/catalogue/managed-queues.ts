@@ -85,13 +85,17 @@ export function reserveWithManagedQueue(
  */
 export function keepDeadLetters(core: Core): void {
   const { catalogue } = core;
-  for (const record of catalogue.activeFrom("")) {
-    if (!isManagedQueue(record.name)) continue;
+  for (const record of catalogue.units()) {
+    if (record.state === "deleting" || !isManagedQueue(record.name)) continue;
     const owner = catalogue.byName(ownerNameOf(record.name));
     if (owner === undefined || core.attributesOf(owner)?.retentionMs !== RETENTION_OFF_MS) continue;
     if (core.attributesOf(record)?.retentionMs !== RETENTION_MS) continue;
-    const { remote } = record;
+    const { remote, creation } = record;
     const queue = core.queues.get(record.queueId);
+    if (creation !== undefined) {
+      const attributes = { ...creation.attributes, retentionMs: RETENTION_OFF_MS };
+      catalogue.setCreation(record, { ...creation, attributes });
+    }
     if (remote !== undefined) {
       const attributes = { ...remote.definition.attributes, retentionMs: RETENTION_OFF_MS };
       const definition = { ...remote.definition, attributes };

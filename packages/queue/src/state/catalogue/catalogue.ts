@@ -103,6 +103,7 @@ export class CatalogueRecord extends TrackedUnit implements CatalogueEntry {
     if (
       known?.state === this.state &&
       known.partitions === this.partitions &&
+      known.creation === this.creation &&
       known.name === this.name
     )
       return known;
@@ -206,6 +207,12 @@ export class Catalogue {
     this.remotes.add(record);
     if (state === "active") this.#unfinished.delete(record.queueId);
     else this.#unfinished.set(record.queueId, record);
+  }
+
+  /** Changes the settings with which a reserved queue is to be created. */
+  setCreation(record: CatalogueRecord, creation: Creation): void {
+    this.#units.touch(record);
+    record.creation = creation;
   }
 
   /** Stores the new state of a remote queue, and of its partitions if they have changed. */
