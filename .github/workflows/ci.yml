@@ -127,7 +127,7 @@ jobs:
         with:
           go-version: "1.26.8"
           cache: false
-      - uses: mamba-org/setup-micromamba@v2
+      - uses: mamba-org/setup-micromamba@v3
       - run: sudo .ci/install-packages full
       # The tests need root to inject network and disk faults and to build the container image.
       - run: sudo env "PATH=$PATH" CI=true npm run ${{ matrix.command }}
@@ -318,3 +318,35 @@ jobs:
           changelog="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/CHANGELOG.md"
           gh release create "$GITHUB_REF_NAME" ./* --repo "$GITHUB_REPOSITORY" --verify-tag \
             --title "KQueuey ${GITHUB_REF_NAME#v}" --notes "Read the [changelog]($changelog) before you upgrade."
+
+  # This job has no checkout, so it uses only what a user gets from the registry.
+  try-published:
+    needs: publish-files
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/setup-node@v6
+        with:
+          node-version: "24"
+      # The registry can take a few minutes to serve a new version.
+      - name: Install the published packages
+        run: |
+          version="${GITHUB_REF_NAME#v}"
+          npm init --yes
+          for _ in {1..30}; do
+            npm install --prefer-online "kqueuey@$version" "@kqueuey/client@$version" && break
+            sleep 10
+          done
+          test "$(node_modules/.bin/kqueuey --version)" = "$version"
+      - name: Send a message with the client, and receive it with the command
+        run: |
+          node_modules/.bin/kqueuey dev &
+          cluster=$!
+          trap 'kill "$cluster"; wait "$cluster"' EXIT
+          node --input-type=module --eval '
+            import { createClient } from "@kqueuey/client";
+            const client = createClient({ endpoints: ["http://127.0.0.1:9324"], timeoutMs: 60_000 });
+            await client.createQueue("orders");
+            await client.queue("orders").send("first order");
+            await client.close();'
+          node_modules/.bin/kqueuey receive orders --ack --wait 20s | grep "first order"
