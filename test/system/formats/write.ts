@@ -2,7 +2,7 @@
  * Records data directories and backups of the current version as fixtures for formats.test.ts. Run it once for each
  * new format, with the fixtures' name and their contents, and never again after that format has been released:
  *
- *     node scripts/run.mjs test/system/formats/write.ts 1.3.0-features features
+ *     node scripts/run.mjs test/system/formats/write.ts 2.0.0-features features
  *
  * A file in the repository has at most 64 KiB, so the contents are divided among the recordings in `RECORDINGS`.
  * Add `--drop-replicas` after `queues` if the format of the WAL has changed. It makes the fixture larger.
@@ -32,7 +32,7 @@ import { BULK_BODY, BULK_COUNT, OUTAGE_MS } from "./features/backlogs.ts";
 import { AGEING_FEATURES, BULK_FEATURES, FEATURES, writeFeatures } from "./features/catalogue.ts";
 import { DAY_MS, RECORDED_AT_MS } from "./features/feature.ts";
 import { UNIQUE_JOBS } from "./features/jobs.ts";
-import { createTarget, sendFollowUps, TARGET_QUEUE } from "./features/transit.ts";
+import { createTarget, sendFollowUps, TARGET_QUEUE, takeChild } from "./features/transit.ts";
 import { changeJobsInLog, populateJobs } from "./job-contents.ts";
 import { pack, unpack } from "./packed-folders.ts";
 import { changePartitionsInLog, populatePartitions } from "./partitioned-contents.ts";
@@ -171,7 +171,7 @@ async function recordOperations(): Promise<void> {
   save(OPERATIONS_FOLDER, pack(cluster.folder, notes));
 }
 
-/** Records messages in transit from topics and from a deleted and a purged queue, in a checkpoint and in the log. */
+/** Records messages and a child's report in transit from topics, a deleted and a purged queue, in a checkpoint and a log. */
 async function recordTransit(): Promise<void> {
   await placeReplicas([3]);
   await createTarget(client);
@@ -183,8 +183,10 @@ async function recordTransit(): Promise<void> {
     if (!stopped.every((id) => replicas.includes(id))) sources.push(`source-${i}`);
   }
   const [deleted = "", purged = ""] = sources;
+  const child = await takeChild(client, deleted, "parent");
   await stop(stopped);
-  const inTransit = await sendFollowUps(client, deleted, "deleted");
+  await child.ack();
+  const inTransit = ["parent", ...(await sendFollowUps(client, deleted, "deleted"))];
   inTransit.push(...(await sendFollowUps(client, purged, "purged")));
   await client.deleteQueue(deleted);
   await client.purgeQueue(purged);

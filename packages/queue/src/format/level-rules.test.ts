@@ -37,6 +37,11 @@ const CHANGES = [
     `ordersCompletions explainsOmittedResults batchesResultWaits slotsKeepLaterSend marksSlotArrivals
     marksWorkerLeases returnKeepsAge hasSupportKeys`,
   ],
+  [
+    10,
+    `purgeFreesKeys hasFanIn reportsAwaitedEnds countsInterruptions rotatesGroups keepsCopies
+    retentionCanBeOff recordsEveryRun marksRedrivenAttempts storesKeyDigests hasJointCompletions`,
+  ],
 ] as const;
 
 test.each(CHANGES)(

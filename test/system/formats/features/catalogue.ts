@@ -6,8 +6,10 @@ import assert from "node:assert/strict";
 import { listAt, textAt } from "../../harness/rpc.ts";
 import { DETACHED_SEGMENT, PAGE_RUNS, POSTPONEMENTS } from "./backlogs.ts";
 import { BATCH_KEY, MESSAGE_KEYS, storedBatch } from "./batches.ts";
+import { NESTED_PARENTS, WAITING_PARENT } from "./fan-in.ts";
 import type { Connection, Feature } from "./feature.ts";
 import { CHANGED_JOBS, FOLLOW_UPS, HISTORY, PARTITIONED_JOBS, UNIQUE_JOBS } from "./jobs.ts";
+import { EVERY_RUN, KEPT_COPY, NO_RETENTION } from "./kept.ts";
 import { BATCH_CAP, PURGED_JOB } from "./leases.ts";
 import { IMPORTS, SKIPPED_MOVE } from "./moves.ts";
 import { EARLIER_RECEIPTS } from "./receipts.ts";
@@ -20,7 +22,14 @@ import {
   SUBSCRIPTION_DEAD_LETTERS,
 } from "./topics.ts";
 import { GROUP_TURNS } from "./turns.ts";
-import { CLAIMS, CRASHES, INTERRUPTIONS, ORDERED_COMPLETIONS, OUTBOX_ORDER } from "./workers.ts";
+import {
+  CLAIMS,
+  CRASHES,
+  INTERRUPTIONS,
+  JOINT_COMPLETION,
+  ORDERED_COMPLETIONS,
+  OUTBOX_ORDER,
+} from "./workers.ts";
 
 type Features = Readonly<Record<string, Feature>>;
 
@@ -35,6 +44,7 @@ export const AGEING_FEATURES: Features = {
   runs: PAGE_RUNS,
   "message-keys": MESSAGE_KEYS,
   imports: IMPORTS,
+  parent: WAITING_PARENT,
 };
 
 /** The features that are recorded both in a checkpoint and in the log, by the names that the fixtures store. */
@@ -61,6 +71,11 @@ export const FEATURES: Features = {
   completions: ORDERED_COMPLETIONS,
   "outbox-order": OUTBOX_ORDER,
   backlog: FIFO_TOPIC,
+  nested: NESTED_PARENTS,
+  joint: JOINT_COMPLETION,
+  "no-retention": NO_RETENTION,
+  "kept-copy": KEPT_COPY,
+  "every-run": EVERY_RUN,
 };
 
 /** The features that fill a WAL segment. That causes a checkpoint, so they cannot be recorded in the log. */

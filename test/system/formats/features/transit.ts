@@ -1,6 +1,6 @@
 /** Defines the messages of the fixtures that are in transit to a Raft group that has no quorum. */
 import assert from "node:assert/strict";
-import type { ClusterClient } from "@kqueuey/client";
+import type { ClusterClient, Message } from "@kqueuey/client";
 import { drain, takeOne, textsOf } from "./feature.ts";
 
 /** The queue for which the messages are in transit. */
@@ -12,6 +12,19 @@ const TOPICS = ["a", "b", "c", "d", "e"];
 export async function createTarget(client: ClusterClient): Promise<void> {
   await client.createQueue(TARGET_QUEUE);
   for (const topic of TOPICS) await client.topic(topic).subscribe(TARGET_QUEUE);
+}
+
+/** Sends a parent to the target, and receives its only child. The parent arrives once that child has been reported. */
+export async function takeChild(
+  client: ClusterClient,
+  source: string,
+  body: string,
+): Promise<Message> {
+  await client.fanOut({
+    parent: { queue: TARGET_QUEUE, body, key: body },
+    children: [{ queue: source, body: "child" }],
+  });
+  return await takeOne(client.queue(source));
 }
 
 /** Sends follow-up messages to the target, directly and through each topic. Returns the bodies to expect. */

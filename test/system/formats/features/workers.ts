@@ -107,6 +107,35 @@ export const ORDERED_COMPLETIONS: Feature = {
   },
 };
 
+/** From feature level 10: a result and a follow-up message for each of two jobs, stored by one command. */
+export const JOINT_COMPLETION: Feature = {
+  async write({ client, name, url }) {
+    await client.createQueue(name);
+    const queue = client.queue(name);
+    await queue.sendBatch(["first", "second"].map((body) => ({ body, keepResultMs: DAY_MS })));
+    const jobs = await take(queue, 2);
+    const entries = jobs.map(({ receiptHandle, text }) => ({
+      receiptHandle,
+      requestId: text,
+      text: `result of ${text}`,
+      messages: [{ queue: name, message: { text: `after ${text}` } }],
+    }));
+    const request = { queue: name, entries, requestId: "joint" };
+    await callWithRetries(url, "JobService/CompleteBatch", request);
+    return jobs.map(({ id }) => id);
+  },
+
+  async check({ client, name, notes }) {
+    const queue = client.queue(name);
+    const results = await Promise.all(notes.map((id) => queue.result(id)));
+    assert.deepEqual(
+      results.map(({ text }) => text),
+      ["result of first", "result of second"],
+    );
+    assert.deepEqual(textsOf(await drain(queue, 2)), ["after first", "after second"]);
+  },
+};
+
 /** A keyed follow-up message in a slot. It has passed through the outbox, so it stores its order there. */
 export const OUTBOX_ORDER: Feature = {
   async write({ client, name }) {
