@@ -79,7 +79,7 @@ test("three arm64 nodes open the checkpoints and the log of x64 nodes, which the
   const notes = await populate({ client, url: cluster.url(1) }, () => checkpoint(cluster));
 
   await restartWith(cluster, launcher, LONG_TIMEOUTS);
-  await checkContents({ client, url: cluster.url(1) }, notes);
+  await checkContents({ client, url: cluster.url(1) }, notes, ["bulk.dead", "dead.dead"]);
   await client.queue("orders").send("written on arm64");
   cluster.program(1).signal("SIGTERM");
   expect((await cluster.program(1).ended(WAIT_MS)).code).toBe(0);

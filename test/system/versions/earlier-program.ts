@@ -112,9 +112,11 @@ async function buildOnce(commit: string): Promise<string> {
   return folder;
 }
 
-/** Writes the packages of `commit` to `folder`. */
+/** Writes the packages of `commit` to `folder`, and the deployment files that its commands read, if it has any. */
 function extract(commit: string, folder: string): void {
-  const archive = execFileSync("git", ["archive", commit, "packages"], {
+  const listing = ["ls-tree", "--name-only", commit, "packages", "deploy"];
+  const folders = execFileSync("git", listing, { cwd: ROOT, encoding: "utf8" }).trim().split("\n");
+  const archive = execFileSync("git", ["archive", commit, ...folders], {
     cwd: ROOT,
     maxBuffer: 512 * 1_048_576,
   });
