@@ -43,7 +43,8 @@ test("commands sent to a follower act on its cluster, although the advertised ad
   expect(nodes).toMatchObject(ids.map((id) => ({ drained: id === drained })));
   expect(numberAt(await kqueuey(endpoint, "cluster", "lost"), "count")).toBe(0);
   const backup = await kqueuey(endpoint, "backup", `${join(prod.folder, "backups")}/`);
-  expect(JSON.stringify(backup)).toContain('"queues":1');
+  // The backup has the queue and its managed dead-letter queue.
+  expect(numberAt(backup, "queues")).toBe(2);
   expect(JSON.stringify(await kqueuey(staging.url(1), "queue", "list"))).not.toContain("jobs");
 
   await kqueuey(endpoint, "key", "create", "aaa", "--allow", "all");

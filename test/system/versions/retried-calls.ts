@@ -7,7 +7,7 @@ import { MESSAGE_CASES, OTHER_CASES, type RetryCase } from "./retry-cases.ts";
 export type Retry = (url: string) => Promise<void>;
 
 /** The fields of responses that the previous release lacks. */
-const NEW_FIELDS = ["retentionOff"];
+const NEW_FIELDS = ["isEndAwaited", "retentionOff"];
 
 interface Attempt {
   readonly method: string;
