@@ -10,7 +10,7 @@ import { identityFlags, run } from "../harness/commands.ts";
 import { prepareCluster } from "../harness/fixture.ts";
 import { expectLevel, waitForGroups } from "./cluster-checks.ts";
 import { buildRelease, GROUPS_LEVEL } from "./earlier-program.ts";
-import { CURRENT_LEVEL, LOWEST_LEVEL, TESTED_RELEASES } from "./releases.ts";
+import { CURRENT_LEVEL, LOWEST_LEVEL, PREVIOUS_RELEASE, TESTED_RELEASES } from "./releases.ts";
 import { startWith, stopNode } from "./rolling-restart.ts";
 
 test.for(TESTED_RELEASES.filter(({ hasBackups }) => hasBackups))(
@@ -49,21 +49,14 @@ test.for(TESTED_RELEASES.filter(({ hasBackups }) => hasBackups))(
     const refusal = readsFile
       ? new RegExp(`format ${CURRENT_LEVEL}.*newer version`)
       : /has version 2, this program reads 1/;
-    if (readsFile) {
-      // The format of the file has not changed, so the release still takes a backup, which is restored below.
-      await earlier.run(["backup", file, ...at]);
-    } else {
-      // The release fails to take a backup, and keeps the file that it would have replaced.
-      expect((await earlier.run(["backup", file, ...at], 2)).output).toMatch(refusal);
-      await earlier.run(["verify", file]);
-      await run(["backup", file, ...at]);
-      expect((await earlier.run(["verify", file], 2)).output).toMatch(refusal);
-    }
+    // A current node serves the commands of the previous release, and refuses the protocol of older ones.
+    if (release === PREVIOUS_RELEASE) await earlier.run(["backup", file, ...at]);
+    await run(["backup", file, ...at]);
+    if (!readsFile) expect((await earlier.run(["verify", file], 2)).output).toMatch(refusal);
     const last = await prepareCluster({ nodes: 1 });
     const restore = ["restore", file, ...identityFlags(last, 1)];
     const isSupported = release.level >= LOWEST_LEVEL;
     if (isSupported) {
-      await run(["backup", file, ...at]);
       await earlier.run(restore);
     } else {
       expect((await earlier.run(restore, 2)).output).toMatch(refusal);
@@ -73,7 +66,8 @@ test.for(TESTED_RELEASES.filter(({ hasBackups }) => hasBackups))(
     }
     startWith(last, 1, isSupported ? earlier.program : undefined);
     await last.leader();
-    const { stdout } = await run(["receive", "orders", "--json", "--endpoint", last.url(1)]);
+    const receive = ["receive", "orders", "--json", "--endpoint", last.url(1)];
+    const { stdout } = await (isSupported ? earlier.run(receive) : run(receive));
     expect(stdout).toContain(messageId);
   },
 );
