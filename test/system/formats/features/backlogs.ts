@@ -27,14 +27,10 @@ export const PAGE_RUNS: Feature = {
 
   async check({ client, name }) {
     const received = await drain(client.queue(name), 3);
-    assert.deepEqual(
-      received.map(({ text, groupId }) => [text, groupId]),
-      [
-        ["a", undefined],
-        ["b", undefined],
-        ["c", "g"],
-      ],
-    );
+    // Message groups take turns, so only the order within each group is fixed.
+    const textsOf = (group?: string): string[] =>
+      received.filter(({ groupId }) => groupId === group).map(({ text }) => text);
+    assert.deepEqual([received.length, textsOf(), textsOf("g")], [3, ["a", "b"], ["c"]]);
   },
 };
 
