@@ -171,7 +171,10 @@ async function recordOperations(): Promise<void> {
   save(OPERATIONS_FOLDER, pack(cluster.folder, notes));
 }
 
-/** Records messages and a child's report in transit from topics, a deleted and a purged queue, in a checkpoint and a log. */
+/**
+ * Records messages and a child's report in transit from topics, a deleted and a purged queue, in a checkpoint and a
+ * log.
+ */
 async function recordTransit(): Promise<void> {
   await placeReplicas([3]);
   await createTarget(client);

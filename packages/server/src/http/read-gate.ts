@@ -42,7 +42,7 @@ const PERIOD_MS = 250;
 const SLOW_ITERATION_MS = 50;
 /** A process has time to spare if its event loop was idle for this share of a period. */
 const SPARE_SHARE = 1 / 2;
-/** Sends that stay too many for this long although the iterations are fast wait for something else than this process. */
+/** If too many sends wait for this long although the iterations are fast, this process is not their bottleneck. */
 const STUCK_MS = 2_000;
 const CHECK_INTERVAL_MS = 20;
 const RESUMES_PER_CHECK = 16;

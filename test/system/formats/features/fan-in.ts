@@ -37,7 +37,7 @@ export const WAITING_PARENT: Feature = {
   },
 };
 
-/** An outer parent that allows failures. One of its nested parents has ended with a kept result, and the other waits. */
+/** An outer parent that allows failures. One nested parent has ended with a kept result, and the other waits. */
 export const NESTED_PARENTS: Feature = {
   async write({ client, name }) {
     await client.createQueue(name);
