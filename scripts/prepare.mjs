@@ -10,7 +10,7 @@ const start = relative(ROOT, process.env.INIT_CWD ?? ROOT);
 if (start.startsWith("..") || isAbsolute(start)) {
   requireNode();
   await build();
-  const program = join(ROOT, "scripts", "release", "main.ts");
-  const args = ["--import", "tsx", program, "packages", "--dirty"];
+  const program = join(ROOT, "scripts", "release", "stage.ts");
+  const args = ["--import", "tsx", program, join(ROOT, "release")];
   process.exitCode = await run(process.execPath, args);
 }

@@ -1,12 +1,13 @@
 /**
  * Tests a fresh clone and the git URL with npm 12, which refuses git dependencies and install scripts by default. A
  * real build takes too long, so the repository under test has the real manifest and start-up scripts, but fake tools.
+ * The last test runs the real staging script on the existing build.
  */
 import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { expect, onTestFinished, type TestContext, test } from "vitest";
-import { readManifest } from "../../../scripts/release/manifest.ts";
+import { readManifest, VERSION } from "../../../scripts/release/manifest.ts";
 import { requireTool } from "../tools/cache.ts";
 import { IMAGE_NODE, TOOLS } from "../tools/catalogue.ts";
 import { run } from "../tools/run.ts";
@@ -28,8 +29,8 @@ const FAKE_FILES = {
   "packages/cli/bin/kqueuey.js": PRINT_ARGUMENTS,
   "scripts/checks/main.ts": PRINT_ARGUMENTS,
   "scripts/bundle.mjs": "",
-  "scripts/release/main.ts": `import { cpSync } from "node:fs";
-    cpSync("packages/cli", "release/kqueuey", { recursive: true });`,
+  "scripts/release/stage.ts": `import { cpSync } from "node:fs";
+    cpSync("packages/cli", process.argv[2] + "/kqueuey", { recursive: true });`,
 };
 
 /** Runs a shell script in a new repository, with npm 12 on the PATH, and returns its output. */
@@ -78,4 +79,27 @@ test("npm 12 builds and installs the git URL with --allow-git=root", async ({ sk
     npm install --allow-git=root "$url"
     npx --no -- kqueuey receive orders --ack`;
   expect(await runInRepository(skip, script)).toContain("ran receive orders --ack");
+});
+
+test("the staged folders provide the command and the client that the git URL's manifest names", async () => {
+  const folder = mkdtempSync(join(tmpdir(), "kqueuey-staged-"));
+  onTestFinished(() => rmSync(folder, { recursive: true, force: true }));
+  const [staged, project] = [join(folder, "staged"), join(folder, "project")];
+  const succeed = async (cwd: string, command: string, ...args: string[]): Promise<string> => {
+    const { ok, output } = await run(command, args, { cwd });
+    expect(ok, output).toBe(true);
+    return output;
+  };
+  const stage = ["--import", "tsx", "scripts/release/stage.ts", join(staged, "release")];
+  await succeed(ROOT, process.execPath, ...stage);
+  const manifest = { ...readManifest("."), scripts: {}, devDependencies: {} };
+  writeFileSync(join(staged, "package.json"), JSON.stringify(manifest));
+  mkdirSync(project);
+  writeFileSync(join(project, "package.json"), "{}");
+  await succeed(project, "npm", "install", "--offline", "--no-audit", "--install-links", staged);
+
+  const command = join(project, "node_modules/.bin/kqueuey");
+  expect(await succeed(project, command, "--version")).toContain(VERSION);
+  const program = 'console.log(typeof require("kqueuey").createClient)';
+  expect(await succeed(project, process.execPath, "--eval", program)).toContain("function");
 });
