@@ -110,19 +110,29 @@ test("a queue is not moved to its own SQS URL", async () => {
   expect(mover.output).toContain("the source and the target are the same");
 });
 
-test("a binary body keeps its bytes when it is moved from the SQS URL of a KQueuey queue", async () => {
-  const node = (await sharedCluster()).url(1);
-  await using client = createClient({ endpoints: [node] });
-  await client.createQueue("binary");
-  await client.createQueue("binary-target");
-  const body = Uint8Array.of(0xff, 0, 0xfe);
-  await client.queue("binary").send({ body });
-  const args = ["move", `${node}/000000000000/binary`, "binary-target", "--endpoint", node];
-  const mover = new Program(args, { env: { AWS_PROFILE: "", ...ENV } });
-  onTestFinished(() => mover.kill());
-  const [moved] = await client.queue("binary-target").receive({ waitMs: 20_000 });
-  expect([Array.from(moved?.body ?? []), moved?.attributes]).toEqual([[...body], {}]);
-});
+const MARKED = { "kqueuey.bodyEncoding": "base64" };
+
+test.for([
+  ["binary", Buffer.of(0xff, 0, 0xfe), {}],
+  ["marked-json", Buffer.from('{"a":1}'), MARKED],
+  ["marked-base64", Buffer.from("dGV4dA=="), MARKED],
+] as const)(
+  "a %s body keeps its bytes when it is moved from the SQS URL of a KQueuey queue",
+  async ([name, body, attributes]) => {
+    const node = (await sharedCluster()).url(1);
+    await using client = createClient({ endpoints: [node] });
+    const target = `${name}-target`;
+    await client.createQueue(name);
+    await client.createQueue(target);
+    await client.queue(name).send({ body, attributes });
+    const args = ["move", `${node}/000000000000/${name}`, target, "--endpoint", node];
+    const mover = new Program(args, { env: { AWS_PROFILE: "", ...ENV } });
+    onTestFinished(() => mover.kill());
+    const [moved] = await client.queue(target).receive({ waitMs: 20_000 });
+    expect(Array.from(moved?.body ?? [])).toEqual([...body]);
+    expect(Object.keys(moved?.attributes ?? {})).toEqual(Object.keys(attributes));
+  },
+);
 
 /** Starts moto, and creates the queue on both sides. */
 async function setUp(skip: TestContext["skip"], queue: string) {

@@ -5,6 +5,7 @@
  * A receive returns at most ten messages, so one read from a standard queue combines many concurrent receives. A read
  * from a FIFO queue is a single receive, whose order is certain.
  */
+import { isUtf8 } from "node:buffer";
 import {
   ChangeMessageVisibilityBatchCommand,
   DeleteMessageBatchCommand,
@@ -220,7 +221,7 @@ export class SqsSource implements Source {
     if (id === undefined || handle === undefined || body === undefined)
       throw new KQueueyError("INVALID_MESSAGE", `${url} has returned an incomplete message`);
     const { [BODY_ENCODING_ATTRIBUTE]: encoding, ...others } = message.MessageAttributes ?? {};
-    const isEncoded = encoding?.StringValue === "base64";
+    const isEncoded = encoding?.StringValue === "base64" && isEncodedBinary(body);
     const attributes = Object.entries(isEncoded ? others : (message.MessageAttributes ?? {})).map(
       ([name, { DataType: type = "String", BinaryValue, StringValue = "" }]) =>
         [name, { type, value: BinaryValue ?? StringValue }] as const,
@@ -256,4 +257,13 @@ function bytesOf(messages: readonly MovedMessage[]): number {
 
 function entriesOf(messages: readonly MovedMessage[]): { Id: string; ReceiptHandle: string }[] {
   return messages.map(({ handle }, at) => ({ Id: String(at), ReceiptHandle: handle }));
+}
+
+/**
+ * Whether a node may have encoded this body. The attribute alone does not show that, because a consumer can forward it
+ * with another body. In the JSON protocol, a node encodes only bytes that are not UTF-8.
+ */
+function isEncodedBinary(body: string): boolean {
+  const bytes = Buffer.from(body, "base64");
+  return !isUtf8(bytes) && bytes.toString("base64") === body;
 }
