@@ -1,5 +1,6 @@
 /** Tests that native subscriptions drop no copy, and that those of SNS do. */
 import { must } from "@kqueuey/base";
+import { KQueueyError } from "@kqueuey/contract";
 import { DELIVERY, encodePutSubscription, LEVEL_MIN, NO_REQUEST_ID } from "@kqueuey/queue";
 import { expect, test, vi } from "vitest";
 import { bodiesOf, context, FIFO, message, numbered } from "../../../test/partition-bench.ts";
@@ -29,6 +30,20 @@ async function open(attributes: QueueAttributeChanges, options: Partial<Subscrib
     }
   };
   return { bench, stats, publish };
+}
+
+/** Stores the subscription of `q` as a cluster below level 10 does. */
+async function removeCopyPolicy(bench: PublishBench): Promise<void> {
+  const stored = must(bench.metadata.subscriptions.ofQueue("q")[0], "the subscription");
+  const command = {
+    requestId: NO_REQUEST_ID,
+    queueId: stored.topicId,
+    expectedVersion: stored.version,
+    settings: { ...stored, copyPolicy: undefined },
+  };
+  const { node, host } = bench.cluster;
+  const catalogue = new TopicCatalogue(new QueueCalls(node.engine, host));
+  await bench.finish(catalogue.propose(context(), (to) => encodePutSubscription(to, command)));
 }
 
 async function drainWithoutLimit(bench: PublishBench, queue = "q"): Promise<string[]> {
@@ -179,18 +194,26 @@ test.each([
   ["never refuses a publish for a full queue", SHORT, { deadLettered: 0, dropped: 3 }],
 ])("a subscription from before level 10 %s", async (_what, attributes, counts) => {
   const { bench, stats, publish } = await open(attributes);
-  const stored = must(bench.metadata.subscriptions.ofQueue("q")[0], "the subscription");
-  const command = {
-    requestId: NO_REQUEST_ID,
-    queueId: stored.topicId,
-    expectedVersion: stored.version,
-    settings: { ...stored, copyPolicy: undefined },
-  };
-  const { node, host } = bench.cluster;
-  const catalogue = new TopicCatalogue(new QueueCalls(node.engine, host));
-  await bench.finish(catalogue.propose(context(), (to) => encodePutSubscription(to, command)));
+  await removeCopyPolicy(bench);
   await publish(numbered("m", 6));
   expect(await stats()).toMatchObject(counts);
+});
+
+test("a caller that may not change a subscription from before level 10 can still repeat it", async () => {
+  const { bench } = await open(SHORT);
+  await removeCopyPolicy(bench);
+  const rights = {
+    hasQuota: false,
+    maySendTo: () => false,
+    checkChange(): void {
+      throw new KQueueyError("ACCESS_DENIED", "another key has created the subscription");
+    },
+  };
+  expect(await bench.subscribe("t", "q", { rights })).toMatchObject({
+    changed: false,
+    subscription: { keepsCopies: false },
+  });
+  expect(await bench.subscribe("t", "q")).toMatchObject({ subscription: { keepsCopies: true } });
 });
 
 test.each([{}, { source: "q" }])(

@@ -222,8 +222,15 @@ function planSubscribe(
     const text = `the subscription of queue ${queue} to topic ${topic} already exists with a different value of ${attribute}: change the subscription instead`;
     throw new KQueueyError("SUBSCRIPTION_EXISTS", text, { details: { attribute } });
   }
-  rights?.checkChange(before, after);
-  return after;
+  try {
+    rights?.checkChange(before, after);
+    return after;
+  } catch (error) {
+    // Services repeat their subscriptions at every start, which must still succeed after the upgrade to level 10.
+    const isOnlyRenewal = attribute === undefined && before.copyPolicy === undefined;
+    if (!isOnlyRenewal || !KQueueyError.is(error)) throw error;
+    return { ...after, copyPolicy: undefined };
+  }
 }
 
 /** Whether the caller has rights on a queue that another key has subscribed without such rights. */
