@@ -161,14 +161,16 @@ function isResult(value: unknown): value is InspectResult {
 
 /**
  * A wrong field fails only the call that reads it, except in the results that the engine's own tasks read, where it
- * would stop the node. The positional codec declares every field that they read, and throws for one that is wrong.
+ * would stop the node. The positional codec declares every field that they read, and throws for most wrong ones.
  */
 function isSafeForTasks(result: InspectResult): boolean {
   if (result.kind === "fates") return typeof result.fates === "string";
   if (result.kind !== "topics" && result.kind !== "results") return true;
   try {
     writeResult(new ByteWriter(), result);
-    return true;
+    // The codec also accepts a string as a list, and writes a missing count as 0.
+    if (result.kind === "results") return Array.isArray(result.messages);
+    return result.reports.every(({ rows }) => rows.every(({ waiting }) => waiting >= 0));
   } catch {
     return false;
   }

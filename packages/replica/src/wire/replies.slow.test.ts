@@ -563,7 +563,10 @@ pin(
 test.each([
   { kind: "topics" },
   { kind: "topics", reports: [{ queueId: 1, nextOutboxNumber: 1, rows: [{ id: "7" }] }] },
+  { kind: "topics", reports: "" },
+  { kind: "topics", reports: [{ queueId: 1, nextOutboxNumber: 1, rows: "" }] },
   { kind: "results", messages: 3 },
+  { kind: "results", messages: "" },
   { kind: "fates" },
 ])("the result %j is rejected, because a task of the engine would read it", (result) => {
   const writer = new ByteWriter();
