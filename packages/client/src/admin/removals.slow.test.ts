@@ -75,9 +75,10 @@ test("waiting copies outlive their topic, and arrive as the description says", a
 });
 
 test("the copies for a full queue may be dropped unless the subscription keeps them, as none does on 1.3.0", () => {
-  const states = ["ok", "full", "missing"];
-  expect(states.map((state) => mayDropBacklog({ state }))).toEqual([false, true, true]);
+  const states = ["ok", "full", "unavailable", "missing"];
+  expect(states.map((state) => mayDropBacklog({ state }))).toEqual([false, true, true, true]);
   expect(states.map((state) => mayDropBacklog({ state, keepsCopies: true }))).toEqual([
+    false,
     false,
     false,
     true,

@@ -176,14 +176,15 @@ async function describeUnsubscription(
 
 /**
  * Whether the waiting copies of a subscription may be lost if it ends. A leader of release 1.3.0 drops those for a full
- * queue, and no subscription keeps its copies while the cluster may have such a leader.
+ * queue, and no subscription keeps its copies while the cluster may have such a leader. A queue in any other state than
+ * `ok` may also be full.
  */
 export function mayDropBacklog(subscription: {
   readonly state?: string | undefined;
   readonly keepsCopies?: boolean | undefined;
 }): boolean {
   const { state, keepsCopies } = subscription;
-  return state === "missing" || (state === "full" && keepsCopies !== true);
+  return state === "missing" || (state !== "ok" && keepsCopies !== true);
 }
 
 async function describeDiscard(
