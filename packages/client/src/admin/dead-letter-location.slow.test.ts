@@ -42,10 +42,12 @@ test("a store whose attempts are turned off stands for the dead letters that it 
   expect(await locate("other")).toEqual({ store: "other" });
 });
 
-test("an attribute of a live job does not make a queue with attempts a store", async () => {
+test("an attribute of a live job does not make a queue a store, even after its attempts are turned off", async () => {
   const { client, locate } = await start({ attempts: 1 });
   await client.queue("other").send({ body: "live", attributes: { DeadLetterSource: "q" } });
   expect(await locate("other")).toEqual({ store: "other.dead", source: "other" });
+  await client.setQueueAttributes("other", { attempts: 0 });
+  expect(await locate("other")).toEqual({ store: "other.dead" });
 });
 
 test("the dead letters that remain after attempts is turned off are found and listed", async () => {

@@ -60,8 +60,8 @@ export async function locateDeadLetters(
     store === undefined ||
     ((!hasPolicy || attributes.jobs?.attempts === defaultAttempts(false)) &&
       sizeOf(await reader.describeQueue({ queue: store })) === 0);
-  // A live job may have any attribute, so only the cluster's record shows that a queue with attempts is a store.
-  const readSource = hasPolicy ? recordedSourceOf : sourceOf;
+  // A live job may have any attribute, so a queue that has a store counts as one only by the cluster's record.
+  const readSource = store === undefined ? sourceOf : recordedSourceOf;
   if (mayBeStore && (await storesDeadLetters(reader, queue, isNamed, readSource)))
     return { store: queue };
   if (store === undefined) return undefined;
