@@ -59,7 +59,7 @@ test("a full queue is diagnosed although its messages are young, and an isolated
 
 test("the retention of a named dead-letter queue is not a loss of jobs", () => {
   const expiring = { expired: 3n, lastExpiredAgoMs: 1_000n };
-  const { suspects } = attentionOf({
+  const { suspects, deadLetterQueues } = attentionOf({
     oldest: statsOf(
       { queue: "orders", deadLetterQueue: "failed", ...expiring },
       { queue: "failed", ...expiring },
@@ -69,6 +69,7 @@ test("the retention of a named dead-letter queue is not a loss of jobs", () => {
     backlogs: { urgent: [], omitted: 0, deadLetterQueues: new Set() },
   });
   expect(suspects.map(({ queue }) => queue)).toEqual(["orders"]);
+  expect(deadLetterQueues).toContain("failed");
 });
 
 test("a queue with a stalled parent is a suspect, although it has no old message", () => {

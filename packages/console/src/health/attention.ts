@@ -36,6 +36,8 @@ export interface Attention extends QueueRankings<QueueStats> {
   readonly deadLetters: readonly DeadLetterCount[];
   /** The queues that may have a diagnosis, except those that `Backlogs.omitted` counts. */
   readonly suspects: readonly QueueStats[];
+  /** The queues that are known to be named dead-letter queues. */
+  readonly deadLetterQueues: ReadonlySet<string>;
 }
 
 /** Builds the lists. */
@@ -49,7 +51,7 @@ export function attentionOf(sources: AttentionSources): Attention {
   ];
   const holders = new Set([
     ...backlogs.deadLetterQueues,
-    ...known.map((stats) => stats.deadLetterQueue),
+    ...known.flatMap((stats) => stats.deadLetterQueue ?? []),
   ]);
   const isHolder = ({ queue }: QueueStats): boolean => holders.has(queue);
   const urgent = new Set(backlogs.urgent.map(({ queue }) => queue));
@@ -59,6 +61,7 @@ export function attentionOf(sources: AttentionSources): Attention {
       .map(deadLettersIn)
       .filter(({ total }) => total > 0)
       .sort((a, b) => b.total - a.total),
+    deadLetterQueues: holders,
     suspects: known
       .filter((stats) => mayNeedDiagnosis({ ...stats, isDeadLetterQueue: isHolder(stats) }))
       .filter((stats) => urgent.has(stats.queue) || diagnoseBacklog(stats) === undefined)

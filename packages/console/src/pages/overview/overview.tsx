@@ -2,7 +2,6 @@
 import {
   BACKLOGS_EXAMINED_MAX,
   type ListQueueStatsResponse,
-  type QueueStats,
   type StatusResponse,
 } from "@kqueuey/contract";
 import type { ReactNode } from "react";
@@ -22,6 +21,7 @@ import { useWorkerLists } from "../../api/worker-lists.ts";
 import { Link } from "../../components/link.tsx";
 import { Loading, Notices, NoVisibleQueues } from "../../components/notice.tsx";
 import { StatsPanel } from "../../components/stats-panel.tsx";
+import type { Attention } from "../../health/attention.ts";
 import { clusterFindings, queueFindings, spareNodesOf } from "../../health/findings.ts";
 import { useTopicFindings } from "../../health/topic-findings.ts";
 import { ALL_QUEUES, recordSample } from "../../stats/samples.ts";
@@ -56,7 +56,7 @@ export function Overview(): ReactNode {
         status={status}
         isCurrent={!isStale}
         backlogs={backlogs}
-        suspects={attention.lists.suspects}
+        attention={attention.lists}
       />
       {seesNoQueues ? (
         <NoVisibleQueues />
@@ -109,14 +109,16 @@ interface HealthSummaryProps {
   readonly isCurrent: boolean;
   /** The stalled backlogs, which do not make the cluster itself unhealthy. */
   readonly backlogs: Backlogs | undefined;
-  readonly suspects: readonly QueueStats[];
+  readonly attention: Attention;
 }
 
 /** Shows one sentence if the cluster is healthy, otherwise its problems, most severe first. */
-function HealthSummary({ status, isCurrent, backlogs, suspects }: HealthSummaryProps): ReactNode {
+function HealthSummary({ status, isCurrent, backlogs, attention }: HealthSummaryProps): ReactNode {
+  const { suspects, deadLetterQueues } = attention;
   const problems = clusterFindings(status);
   const examined = suspects.slice(0, BACKLOGS_EXAMINED_MAX).map(({ queue }) => queue);
-  const findings = queueFindings(suspects, useWorkerLists(examined, WORKERS_EVERY_MS, suspects));
+  const workers = useWorkerLists(examined, WORKERS_EVERY_MS, suspects);
+  const findings = queueFindings(suspects, workers, deadLetterQueues);
   const shown = findings.slice(0, QUEUE_FINDINGS_SHOWN);
   const more = findings.length - shown.length + (backlogs?.omitted ?? 0);
   const ofTopics = useTopicFindings();
