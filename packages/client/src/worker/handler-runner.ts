@@ -101,7 +101,11 @@ export class HandlerRunner {
         const details = { handlerTimeoutMs, messageId: message.id };
         const error = new KQueueyError("DEADLINE_EXCEEDED", text, { details });
         this.failed += 1;
-        this.reportWhileRunning(running, error);
+        // An acknowledgement in `onError` must send nothing, but the handler may still finish with its follow-ups.
+        const { followUps } = running;
+        running.followUps = undefined;
+        this.#deps.report(error, message);
+        running.followUps = followUps;
         running.abort(error, "timeout");
         this.#deps.overdue.timedOut(running);
       });
@@ -143,14 +147,6 @@ export class HandlerRunner {
     if (message.isLastAttempt === true && !this.#deps.leases.isSafe(message))
       this.#deps.leases.checkLease(message);
     this.handlerSucceeded(running, value);
-  }
-
-  /** An acknowledgement in `onError` must send nothing, but the handler may still finish with its follow-ups. */
-  reportWhileRunning(running: ActiveHandler, error: KQueueyError): void {
-    const { followUps } = running;
-    running.followUps = undefined;
-    this.#deps.report(error, running.message);
-    running.followUps = followUps;
   }
 
   /** Returns the message of a handler that ignores its timeout, as if the handler had thrown. */

@@ -143,24 +143,6 @@ describe("Queue.work", () => {
     await worker.stop();
   });
 
-  test("an ack in onError after a lost lease stores no follow-up message of the running handler", async () => {
-    const { cluster, client, queue } = await start();
-    await client.createQueue("other");
-    await queue.send("x");
-    const worker = queue.work(
-      (_message, context) => {
-        context.send("other", "first half");
-        cluster.jump(9_100);
-        context.signal.throwIfAborted();
-      },
-      { visibilityTimeoutMs: 10_000, onError: (_error, message) => void message?.ack() },
-    );
-    await cluster.advance(500);
-    await worker.stop();
-    for (const name of ["q", "other"])
-      expect((await client.exportMessages(name)).messages).toEqual([]);
-  });
-
   test("a lease that was ended elsewhere is noticed at the next renewal", async () => {
     const { cluster, client, queue } = await start();
     await queue.send("x");

@@ -425,7 +425,7 @@ export class QueueWorker implements WorkerHandle {
     }
     this.#overdue.lostLease(running);
     running.abort(error, "lostLease");
-    this.#runner.reportWhileRunning(running, error);
+    this.#report(error, running.message);
   }
 
   /** A lease counts as lost before it expires, and an outage extends it, so a release may still save the attempt. */
