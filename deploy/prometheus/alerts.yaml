@@ -217,7 +217,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "Dead letters take about {{ $value | humanizePercentage }} of the memory budget."
+          summary: "Dead letters take up to {{ $value | humanizePercentage }} of the memory budget."
           description: "From 80 %, their sources refuse sends. Redrive or purge them, or let them expire with `kqueuey queue set QUEUE.dead --retention 14d`."
       - alert: KQueueyParentsStalled
         expr: sum by (job, cluster, namespace, service, queue) (max by (job, cluster, namespace, service, queue, partition) (kqueuey_queue_stalled_parents)) > 0

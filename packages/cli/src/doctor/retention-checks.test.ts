@@ -35,7 +35,7 @@ test("dead letters are a warning from a quarter of the smallest memory budget", 
   expect(await check(1_100)).toMatchObject([
     {
       severity: "warning",
-      what: expect.stringContaining("1,200 dead letters take about 30 %"),
+      what: expect.stringContaining("1,200 dead letters take up to 30 %"),
       next: expect.stringContaining("kqueuey queue set emails.dead --retention 14d"),
     },
   ]);

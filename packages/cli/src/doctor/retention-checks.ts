@@ -57,7 +57,7 @@ export async function checkDeadLetterMemory(
   const part = (total * DEAD_LETTER_BYTES) / budgetBytes;
   const [largest] = [...counts].sort(([, one], [, other]) => other - one).map(([queue]) => queue);
   if (largest === undefined || part <= BUDGET_PART) return [];
-  const what = `${formatCount(total)} dead letters take about ${Math.round(part * 100)} % of the memory budget, and from 80 % their sources refuse sends`;
+  const what = `${formatCount(total)} dead letters take up to ${Math.round(part * 100)} % of the memory budget, and from 80 % their sources refuse sends`;
   const next = `redrive or purge them (kqueuey dlq list), or let them expire: kqueuey queue set ${largest} --retention 14d`;
   return [{ severity: "warning", where: "queues", what, next }];
 }
