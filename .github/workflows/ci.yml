@@ -327,7 +327,7 @@ jobs:
     steps:
       - uses: actions/setup-node@v6
         with:
-          node-version: "24"
+          node-version: lts/*
       # The registry can take a few minutes to serve a new version.
       - name: Install the published packages
         run: |

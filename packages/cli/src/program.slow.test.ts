@@ -33,7 +33,7 @@ describe("cluster selection", () => {
 
 describe("help", () => {
   it.each([["--version"], ["-v"], ["-V"], ["version"]])("%s prints the version", async (word) => {
-    expect(await setUp().run(word)).toEqual({ code: 0, out: "1.3.0\n", err: "" });
+    expect(await setUp().run(word)).toEqual({ code: 0, out: "2.0.0\n", err: "" });
   });
 
   it("version --json includes the version of Node.js", async () => {
