@@ -66,6 +66,7 @@ test.each([
   { field: "SentTimestamp", limit: 300 },
   { field: "CreatedTimestamp", limit: 1 },
   { field: "oldestMs", limit: 2_300 },
+  { field: "lastExpiredAgoMs", limit: 2_300 },
   { field: "waitMs", limit: 2_300, outcome: "expired" },
   { field: "runMs", limit: 700, conditions: { layout: FAILING, delayMs: 100 } },
 ])("$field may differ by $limit and no more", ({ field, limit, outcome = "done", conditions }) => {

@@ -37,7 +37,7 @@ const SQS_TIMES = /^kqueuey\.tick$|(Sent|Receive|Started)Timestamp$/;
 const TIMES =
   /AtMs$|^(since|remaining|expiresIn|nextRuns|lastRun|oldestAge|wait|run|running|childrenUnchanged)Ms$/;
 /** The fields that depend on the stored age of a message. */
-const AGES = /^(oldestMs|lastExpiredAtMs)$/;
+const AGES = /^(oldestMs|lastExpired(At|Ago)Ms)$/;
 /** The times in a history, which depend on that age only if the message may have ended with its retention period. */
 const FINISH_TIMES = /^(finishedAtMs|waitMs|runMs)$/;
 /** An age is stored in whole seconds. Each Raft group that a message passes through rounds it by its own clock. */
@@ -122,6 +122,7 @@ function forgetsExpiries(
   actual: unknown,
   owner: Fields,
 ): boolean {
+  if (field === "lastExpiredAgoMs") return Number(actual ?? Infinity) > Number(expected);
   const isExpiry = "lastExpiredAtMs" in owner && /^(expired|lastExpiredAtMs)$/.test(field);
   return isExpiry && Number(actual ?? 0) < Number(expected);
 }
