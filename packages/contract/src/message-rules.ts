@@ -10,7 +10,7 @@ const ATTRIBUTE_TYPE = /^(String|Number|Binary)(\.[^\0]{1,256})?$/;
 const NUMBER = /^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d{1,3})?$/;
 /** The maximum length of a value of the type Number. */
 export const NUMBER_BYTES_MAX = 64;
-/** The message attribute with which the SQS API marks a body that it has encoded in base64. */
+/** The message attribute and the system attribute with which the SQS API marks a body that it has encoded in base64. */
 export const BODY_ENCODING_ATTRIBUTE = "kqueuey.bodyEncoding";
 /** The reason why a message without a body is refused. */
 export const EMPTY_BODY = "the body is empty; it must have at least one byte";

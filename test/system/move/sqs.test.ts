@@ -116,6 +116,7 @@ test.for([
   ["binary", Buffer.of(0xff, 0, 0xfe), {}],
   ["marked-json", Buffer.from('{"a":1}'), MARKED],
   ["marked-base64", Buffer.from("dGV4dA=="), MARKED],
+  ["marked-word", Buffer.from("done"), MARKED],
 ] as const)(
   "a %s body keeps its bytes when it is moved from the SQS URL of a KQueuey queue",
   async ([name, body, attributes]) => {

@@ -5,7 +5,6 @@
  * A receive returns at most ten messages, so one read from a standard queue combines many concurrent receives. A read
  * from a FIFO queue is a single receive, whose order is certain.
  */
-import { isUtf8 } from "node:buffer";
 import {
   ChangeMessageVisibilityBatchCommand,
   DeleteMessageBatchCommand,
@@ -43,7 +42,7 @@ const RECEIVE_MESSAGES_MAX = STRICT_LIMITS.receiveMessages.max;
 
 type SystemNames = MessageSystemAttributeName[];
 
-/** KQueuey leaves the attributes of parents and children out of "All". The SDK's type has only Amazon's names. */
+/** KQueuey leaves its own system attributes out of "All". The SDK's type has only Amazon's names. */
 const WITH_OWN_ATTRIBUTES: SystemNames = ["All", "kqueuey.*" as MessageSystemAttributeName];
 
 /** Takes the messages of an SQS queue. */
@@ -220,8 +219,9 @@ export class SqsSource implements Source {
     const { url } = this.#queue;
     if (id === undefined || handle === undefined || body === undefined)
       throw new KQueueyError("INVALID_MESSAGE", `${url} has returned an incomplete message`);
-    const { [BODY_ENCODING_ATTRIBUTE]: encoding, ...others } = message.MessageAttributes ?? {};
-    const isEncoded = encoding?.StringValue === "base64" && isEncodedBinary(body);
+    // Only a node sets the system attribute. A producer can set the message attribute of that name on any body.
+    const isEncoded = system !== undefined && BODY_ENCODING_ATTRIBUTE in system;
+    const { [BODY_ENCODING_ATTRIBUTE]: _, ...others } = message.MessageAttributes ?? {};
     const attributes = Object.entries(isEncoded ? others : (message.MessageAttributes ?? {})).map(
       ([name, { DataType: type = "String", BinaryValue, StringValue = "" }]) =>
         [name, { type, value: BinaryValue ?? StringValue }] as const,
@@ -257,13 +257,4 @@ function bytesOf(messages: readonly MovedMessage[]): number {
 
 function entriesOf(messages: readonly MovedMessage[]): { Id: string; ReceiptHandle: string }[] {
   return messages.map(({ handle }, at) => ({ Id: String(at), ReceiptHandle: handle }));
-}
-
-/**
- * Whether a node may have encoded this body. The attribute alone does not show that, because a consumer can forward it
- * with another body. In the JSON protocol, a node encodes only bytes that are not UTF-8.
- */
-function isEncodedBinary(body: string): boolean {
-  const bytes = Buffer.from(body, "base64");
-  return !isUtf8(bytes) && bytes.toString("base64") === body;
 }

@@ -149,6 +149,19 @@ describe("received messages", () => {
     ]);
   });
 
+  test("only a body that the node has encoded has the system attribute of its encoding", async () => {
+    const call = { principal: "native", signal: new AbortController().signal };
+    const name = "kqueuey.bodyEncoding";
+    const attributes = [{ name, type: "String", value: encodeUtf8("base64") }];
+    const selection = { MessageSystemAttributeNames: [name] };
+    await sqs.node.broker.send(call, "q", [{ body: new Uint8Array([0xff]), attributes: [] }]);
+    expect(await receive(selection)).toMatchObject([{ Attributes: { [name]: "base64" } }]);
+    await sqs.node.broker.send(call, "q", [{ body: encodeUtf8("done"), attributes }]);
+    const copied = await receive(selection);
+    expect(copied).toMatchObject([{ Body: "done" }]);
+    expect(copied).not.toHaveProperty("0.Attributes");
+  });
+
   test.each([
     ["JSON", "String", new Uint8Array([0x61, 0xff])],
     ["XML", "String", encodeUtf8("a\u0001")],

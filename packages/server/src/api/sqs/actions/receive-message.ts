@@ -1,6 +1,10 @@
 /** The SQS ReceiveMessage action. */
 import { encodeUtf8 } from "@kqueuey/base";
-import { FAN_IN_RECEIVE_ATTRIBUTES as FAN_IN, KQueueyError } from "@kqueuey/contract";
+import {
+  BODY_ENCODING_ATTRIBUTE,
+  FAN_IN_RECEIVE_ATTRIBUTES as FAN_IN,
+  KQueueyError,
+} from "@kqueuey/contract";
 import type { Delivery, ReceivedMessage, ReceiveOptions } from "../../../broker/broker.ts";
 import { type Members, optionalInteger, optionalString } from "../../aws/input.ts";
 import { replaceForbidden } from "../../aws/xml.ts";
@@ -120,7 +124,7 @@ function writeMessage(call: SqsCall, message: ReceivedMessage, selections: Selec
     call.protocol === "json" ? "json" : "xml",
   );
   const { attributes } = content;
-  const system = writeSystemAttributes(call, message, selections.system);
+  const system = writeSystemAttributes(call, message, content, selections.system);
   return {
     MessageId: message.messageId,
     ReceiptHandle: message.receiptHandle,
@@ -149,6 +153,7 @@ function bodyDigest(
 function writeSystemAttributes(
   call: SqsCall,
   message: ReceivedMessage,
+  { isEncoded }: SqsContent,
   isSelected: SystemSelection,
 ): Readonly<Record<string, string>> {
   const written: Record<string, string> = {};
@@ -170,6 +175,7 @@ function writeSystemAttributes(
   );
   add("kqueuey.fencingToken", message.fencingToken);
   add("kqueuey.lastError", message.lastFailure && replaceForbidden(message.lastFailure));
+  if (isEncoded) add(BODY_ENCODING_ATTRIBUTE, "base64");
   if (message.hasParent) add(FAN_IN.hasParent, "true");
   const { children } = message;
   if (children === undefined) return written;
