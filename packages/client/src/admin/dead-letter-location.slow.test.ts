@@ -50,6 +50,12 @@ test("an attribute of a live job does not make a queue a store, even after its a
   expect(await locate("other")).toEqual({ store: "other.dead" });
 });
 
+test("an attribute of a live job does not make a queue a store if it has never had attempts", async () => {
+  const { client, locate } = await start({ attempts: 0 });
+  await client.queue("q").send({ body: "live", attributes: { DeadLetterSource: "other" } });
+  expect(await locate("q")).toBeUndefined();
+});
+
 test("the dead letters that remain after attempts is turned off are found and listed", async () => {
   const cluster = await start({ attempts: 1 });
   const { client, locate } = cluster;

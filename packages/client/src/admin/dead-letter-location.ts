@@ -60,10 +60,7 @@ export async function locateDeadLetters(
     store === undefined ||
     ((!hasPolicy || attributes.jobs?.attempts === defaultAttempts(false)) &&
       sizeOf(await reader.describeQueue({ queue: store })) === 0);
-  // A live job may have any attribute, so a queue that has a store counts as one only by the cluster's record.
-  const readSource = store === undefined ? sourceOf : recordedSourceOf;
-  if (mayBeStore && (await storesDeadLetters(reader, queue, isNamed, readSource)))
-    return { store: queue };
+  if (mayBeStore && (await storesDeadLetters(reader, queue, isNamed))) return { store: queue };
   if (store === undefined) return undefined;
   return hasPolicy ? { store, source: queue } : { store };
 }
@@ -90,9 +87,8 @@ async function storesDeadLetters(
   reader: ClusterReader,
   queue: string,
   isNamed: () => Promise<boolean>,
-  readSource: typeof sourceOf,
 ): Promise<boolean> {
-  const isFirst = await startsWithDeadLetter(reader, queue, readSource).catch(
+  const isFirst = await startsWithDeadLetter(reader, queue).catch(
     (error: unknown) => ignoring(reader, "ACCESS_DENIED")(error) ?? true,
   );
   if (isFirst === true) return true;
@@ -101,19 +97,17 @@ async function storesDeadLetters(
   return (await isNamed().catch(unknown)) ?? false;
 }
 
-/** Returns whether a queue's first message is a dead letter, or undefined if the queue is empty. */
+/**
+ * Returns whether the cluster has dead-lettered a queue's first message, or undefined if the queue is empty. The
+ * attribute `DeadLetterSource` does not count, because a producer can put it on a live job.
+ */
 export async function startsWithDeadLetter(
   reader: ClusterReader,
   queue: string,
-  readSource: typeof sourceOf = sourceOf,
 ): Promise<boolean | undefined> {
   const request = { queue, state: "all", limit: 1, bodyBytes: 0 };
   const [first] = (await reader.peekMessages(request)).messages;
-  return first && readSource(first) !== undefined;
-}
-
-function recordedSourceOf({ deadLetterSource }: PeekedMessage): string | undefined {
-  return deadLetterSource;
+  return first && first.deadLetterSource !== undefined;
 }
 
 /** Returns whether a queue or a subscription sends its dead letters to this queue. */
