@@ -20,7 +20,12 @@ function createOptions(more: Readonly<Record<string, string>> = {}): StartOption
     vi.restoreAllMocks();
     fs.rmSync(storageDirectory, { recursive: true, force: true });
   });
-  const flags = { storageDirectory, clientListen: "127.0.0.1:0", ...more };
+  const flags = {
+    storageDirectory,
+    clientListen: "127.0.0.1:0",
+    peerListen: "127.0.0.1:0",
+    ...more,
+  };
   const { config } = loadConfig({ flags, env: {}, readFile: () => "" });
   const logger = createLogger({
     level: "error",
