@@ -177,10 +177,14 @@ test.each(["subscribe publish send receive", "manage:other"])(
 test("only a key that may change a subscription can make it keep its copies", async () => {
   const { broker, key, owner } = await start();
   await broker.subscribe(owner, "t", { ...SNS, dropsCopies: true });
-  await expect(broker.subscribe(await key("subscribe:t"), "t", NATIVE)).rejects.toMatchObject(
-    DENIED,
-  );
-  expect(await broker.subscribe(owner, "t", NATIVE)).toMatchObject({ changed: true });
+  expect(await broker.subscribe(await key("subscribe:t"), "t", NATIVE)).toMatchObject({
+    changed: false,
+    subscription: { keepsCopies: false },
+  });
+  expect(await broker.subscribe(owner, "t", NATIVE)).toMatchObject({
+    changed: true,
+    subscription: { keepsCopies: true },
+  });
 });
 
 test("a queue that the subscriber may not send to accepts copies once its policy allows them", async () => {

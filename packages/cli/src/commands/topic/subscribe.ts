@@ -1,4 +1,6 @@
 /** `kqueuey topic subscribe`: subscribes a queue, or replaces the settings of its subscription. */
+
+import type { ClusterClient } from "@kqueuey/client";
 import {
   compileFilter,
   decodeText,
@@ -15,6 +17,7 @@ import {
   print,
   withClient,
 } from "../../cluster/cluster-command.ts";
+import { ignoreUnlessCancelled } from "../../cluster/queue-stats.ts";
 import { ignoreMissingTopic, subscriptionsOf } from "../../cluster/topic-lists.ts";
 import type { CliContext } from "../../environment.ts";
 import { escapeControls } from "../../render/table.ts";
@@ -27,6 +30,10 @@ interface Options extends ClusterOptions {
   readonly deadLetterQueue?: string;
   readonly envelope?: boolean;
 }
+
+const STILL_DROPS =
+  "  it still drops the copies that no queue can take: to keep them, repeat this command after " +
+  "`kqueuey cluster upgrade`, with a key that may change the subscription";
 
 /** Registers `kqueuey topic subscribe`. */
 export function addTopicSubscribe(parent: Command, context: CliContext): void {
@@ -71,11 +78,13 @@ async function subscribe(
     deadLetterQueue,
     envelope,
   };
-  // The earlier state reveals a mistyped topic name, and a setting that the command has removed.
-  const { before, outcome } = await withClient(context, options, async (client) => ({
-    before: await subscriptionsOf(client, { topic, queue, signal }).catch(ignoreUnreadable),
-    ...(await client.topic(topic).subscribe(queue, { signal, ...settings })),
-  }));
+  const { before, outcome, dropsCopies } = await withClient(context, options, async (client) => {
+    // The earlier state reveals a mistyped topic name, and a setting that the command has removed.
+    const before = await subscriptionsOf(client, { topic, queue, signal }).catch(ignoreUnreadable);
+    const { outcome } = await client.topic(topic).subscribe(queue, { signal, ...settings });
+    const dropsCopies = outcome === "unchanged" && (await isDropping(client, topic, queue, signal));
+    return { before, outcome, dropsCopies };
+  });
   const summaries = {
     created: `subscribed queue ${queue} to topic ${topic}`,
     updated: `updated the subscription of queue ${queue} to topic ${topic}`,
@@ -89,8 +98,21 @@ async function subscribe(
       `  now:    ${describeSubscription(settings)}`,
     );
   }
+  if (dropsCopies) lines.push(STILL_DROPS);
   const text = lines.map((line) => `${escapeControls(line)}\n`).join("");
   print(context, options, { json: { topic, queue, outcome, createdTopic }, text });
+}
+
+/** Repeating a subscription makes it keep its copies, but only at feature level 10 and with the right to change it. */
+async function isDropping(
+  client: ClusterClient,
+  topic: string,
+  queue: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const description = await client.describeTopic(topic, { signal }).catch(ignoreUnlessCancelled);
+  const found = description?.subscriptions.find((each) => each.queue === queue && !each.isDraining);
+  return found?.keepsCopies === false;
 }
 
 /** A topic's policy may let a key subscribe without letting it read the subscriptions. */

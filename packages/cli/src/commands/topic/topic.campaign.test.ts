@@ -75,6 +75,18 @@ test("invalid options exit with 2 before any call", async () => {
   expect(spy.calls).toEqual([]);
 });
 
+test("subscribe says when a repeated subscription still drops copies", async () => {
+  const cli = setUp();
+  const client = await cli.client("q");
+  await client.topic("t").subscribe("q");
+  const description = await client.describeTopic("t");
+  const subscriptions = description.subscriptions.map((each) => ({ ...each, keepsCopies: false }));
+  cli.spy.stubs.describeTopic = async () => ({ ...description, subscriptions });
+  expect((await cli.run("topic", "subscribe", "t", "q")).out).toMatch(
+    /^queue q is already subscribed to topic t\n {2}it still drops the copies /,
+  );
+});
+
 test("subscribe says when it creates the topic or replaces settings, and escapes the filter", async () => {
   const cli = setUp({
     readFile: () => Buffer.from('\uFEFF{\r\n "a": ["\u009b2J"]\r\n}\r\n', "utf16le"),

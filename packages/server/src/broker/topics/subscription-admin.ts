@@ -226,10 +226,9 @@ function planSubscribe(
     rights?.checkChange(before, after);
     return after;
   } catch (error) {
-    // Services repeat their subscriptions at every start, which must still succeed after the upgrade to level 10.
-    const isOnlyRenewal = attribute === undefined && before.copyPolicy === undefined;
-    if (!isOnlyRenewal || !KQueueyError.is(error)) throw error;
-    return { ...after, copyPolicy: undefined };
+    // Services repeat their subscriptions at every start. That needs no right to change them, so it renews nothing.
+    if (attribute !== undefined || !KQueueyError.is(error)) throw error;
+    return { ...after, copyPolicy: before.copyPolicy };
   }
 }
 
