@@ -32,6 +32,7 @@ import {
 import type { ParsedData } from "../validation/data-schema.ts";
 import type { Grant, LeaseBatch, Leased } from "./lease-batch.ts";
 import { type AttributeRecord, attributeRecordOf } from "./message-metadata.ts";
+import { type FollowUpSource, followUpsToStore } from "./on-error-scope.ts";
 import { PackedMessage } from "./packed-message.ts";
 import {
   type LeaseEnding,
@@ -52,9 +53,7 @@ const ACKNOWLEDGED_EARLY = "the handler acknowledged the message before it retur
 export type TurnKind = "shared" | "exclusive";
 
 /** The handler that a worker has started for a message. */
-export interface JobHandler {
-  /** The follow-up messages that the handler has added. Every acknowledgement of the message stores them. */
-  readonly followUps: FollowUps | undefined;
+export interface JobHandler extends FollowUpSource {
   /** Whether the application has requested an acknowledgement, after which it can add no follow-up message. */
   isAcknowledged: boolean;
   /** Encodes the job's result. It never throws, because a job whose result cannot be stored has still succeeded. */
@@ -175,7 +174,9 @@ export class DeliveredMessage implements Message, Leased {
   /** Whether a plain acknowledgement would lose a handler's follow-up messages, or hide that its result is missing. */
   get needsCompletion(): boolean {
     const handler = this.#handler;
-    return handler !== undefined && (this.keepsResult || (handler.followUps?.size ?? 0) > 0);
+    return (
+      handler !== undefined && (this.keepsResult || (followUpsToStore(handler)?.size ?? 0) > 0)
+    );
   }
 
   /** Whether the queue may store the stack trace of a failure. Formatting one costs more than the rest of a release. */
@@ -376,7 +377,7 @@ export class DeliveredMessage implements Message, Leased {
   /** Acknowledges a message for which `needsCompletion` is true, although its handler has not returned. */
   completeWithoutResult(options: CallOptions): Promise<CompletionOutcome> {
     const result = this.keepsResult ? omittedResult(ACKNOWLEDGED_EARLY) : {};
-    return this.complete(result, this.#handler?.followUps, options);
+    return this.complete(result, followUpsToStore(this.#handler), options);
   }
 
   /**

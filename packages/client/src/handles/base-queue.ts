@@ -25,6 +25,7 @@ import type {
 } from "../api/schedule-types.ts";
 import type { CallOptions, Receipt, Sent } from "../api/types.ts";
 import { DeliveredMessage } from "../consumer/delivered-message.ts";
+import { followUpsToStore } from "../consumer/on-error-scope.ts";
 import { encodeResult, FollowUps } from "../follow-ups/completion.ts";
 import type { CompletionBatcher } from "../follow-ups/completion-batcher.ts";
 import { rejectMessageOptions } from "../producer/outgoing-message.ts";
@@ -132,7 +133,7 @@ export abstract class BaseQueue {
     const receiptHandle = handleOf(receipt);
     const [found] = this.withRunningJobs([receipt]);
     const job = found instanceof DeliveredMessage ? found : undefined;
-    const followUps = new FollowUps(this.#deps.calls.timers, job?.handler?.followUps);
+    const followUps = new FollowUps(this.#deps.calls.timers, followUpsToStore(job?.handler));
     const traced = (message: NewMessage) => this.#deps.tracing?.followUp(message, job) ?? message;
     for (const entry of send) {
       rejectMessageOptions(entry);

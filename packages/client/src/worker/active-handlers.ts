@@ -28,6 +28,7 @@ export class ActiveHandler implements MessageContext, JobFacts, JobHandler {
   span: HandlerSpan | undefined;
   /** Whether the handler has returned or thrown. */
   hasEnded = false;
+  isFinished = false;
   /** Whether the handler has thrown, or the cluster has refused its outputs. */
   hasThrown = false;
   /** Whether the handler has ended and offered its concurrency slot, and only the cluster's response is outstanding. */

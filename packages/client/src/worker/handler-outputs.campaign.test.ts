@@ -1,5 +1,6 @@
 /** Tests a worker's follow-up messages, results and progress. */
 
+import { EventEmitter, once } from "node:events";
 import { describe, expect, onTestFinished, test } from "vitest";
 import { POSITIVE, startJobCluster, textsIn } from "../../test/job-cluster.ts";
 import { sleep } from "../../test/queue-kinds.ts";
@@ -217,6 +218,61 @@ describe("follow-up messages and results", () => {
       expect([await textsIn(client, "q"), await textsIn(client, "other")]).toEqual([[], []]);
     },
   );
+
+  test.for([
+    ["ack", "handler"],
+    ["complete", "handler"],
+    ["ack", "batch handler"],
+  ] as const)(
+    "a late %s in onError stores no follow-up message of a %s that is still running",
+    async ([action, kind]) => {
+      const { kq, client, queue } = await startJobCluster();
+      await queue.send("a");
+      const events = new EventEmitter();
+      const hang = async ({ send }: Pick<MessageContext, "send">): Promise<void> => {
+        send("other", "first half");
+        await once(events, "acknowledged");
+      };
+      const settle = async (message: Message): Promise<void> => {
+        await once(events, "logged");
+        await (action === "ack" ? message.ack() : queue.complete(message, {}));
+        events.emit("acknowledged");
+      };
+      const worker = queue.work(
+        kind === "handler"
+          ? (_, context) => hang(context)
+          : batchHandler(async (messages, batch) => {
+              for (const message of messages) await hang(batch.job(message));
+            }),
+        { handlerTimeoutMs: 100, onError: (_, message) => void (message && settle(message)) },
+      );
+      // A batch reports its timeout only when it abandons the call.
+      await kq.advance(kind === "handler" ? 500 : 5_500);
+      expect(events.emit("logged")).toBe(true);
+      await kq.advance(100);
+      events.emit("acknowledged");
+      await worker.stop();
+      expect([await textsIn(client, "q"), await textsIn(client, "other")]).toEqual([[], []]);
+    },
+  );
+
+  test("a handler that onError resumes after its timeout stores its follow-up messages with its own ack", async () => {
+    const { kq, client, queue } = await startJobCluster();
+    await queue.send("a");
+    const events = new EventEmitter();
+    const worker = queue.work(
+      async (message, { send }) => {
+        send("other", "first half");
+        await once(events, "reported");
+        send("other", "second half");
+        await message.ack();
+      },
+      { handlerTimeoutMs: 100, onError: () => void events.emit("reported") },
+    );
+    await kq.advance(500);
+    await worker.stop();
+    expect(await textsIn(client, "other")).toEqual(["first half", "second half"]);
+  });
 
   test("an ack in onError stores no follow-up message of a failed job of a batch", async () => {
     const { kq, client, queue } = await startJobCluster();

@@ -101,11 +101,7 @@ export class HandlerRunner {
         const details = { handlerTimeoutMs, messageId: message.id };
         const error = new KQueueyError("DEADLINE_EXCEEDED", text, { details });
         this.failed += 1;
-        // An acknowledgement in `onError` must send nothing, but the handler may still finish with its follow-ups.
-        const { followUps } = running;
-        running.followUps = undefined;
         this.#deps.report(error, message);
-        running.followUps = followUps;
         running.abort(error, "timeout");
         this.#deps.overdue.timedOut(running);
       });
@@ -143,6 +139,7 @@ export class HandlerRunner {
       this.handlerThrew(running, abortReason);
       return;
     }
+    running.isFinished = true;
     // The acknowledgement would not reveal that a blocked handler has lost its last attempt, because the job is gone.
     if (message.isLastAttempt === true && !this.#deps.leases.isSafe(message))
       this.#deps.leases.checkLease(message);

@@ -2,6 +2,8 @@
 import { RELAXED_LIMITS } from "@kqueuey/contract";
 import type { Message, WorkOptions } from "../api/types.ts";
 import { contained, warn } from "../async/warning.ts";
+import { DeliveredMessage } from "../consumer/delivered-message.ts";
+import { runInOnErrorScope } from "../consumer/on-error-scope.ts";
 import { failureText } from "../failures/failure-text.ts";
 import { retryDelaysOf } from "../failures/retry-delays.ts";
 import { RetryLater } from "../failures/retry-later.ts";
@@ -72,11 +74,23 @@ export function settingsOf(
     hasOwnRetryDelays: options.retry !== undefined || options.retryDelayMs !== undefined,
     invalidData: options.invalidData ?? "retry",
     errorText: options.errorText ?? failureText,
-    onError: contained(options.onError ?? ((error, message) => warnOfError(queue, error, message))),
+    onError: contained(
+      options.onError
+        ? scoped(options.onError)
+        : (error, message) => warnOfError(queue, error, message),
+    ),
     returnsOnlyWhenDone: RETURNS_ONLY_WHEN_DONE in options,
     signal: options.signal,
     stopTimeoutMs: checkRange("stopTimeoutMs", options.stopTimeoutMs ?? 30_000, 0, TIMER_MAX_MS),
     applicationCrashes: Reflect.get(options, APPLICATION_CRASHES),
+  };
+}
+
+/** Keeps an acknowledgement in `onError` from storing the follow-up messages of an unfinished handler. */
+function scoped(onError: WorkerSettings["onError"]): WorkerSettings["onError"] {
+  return (error, message) => {
+    const handler = message instanceof DeliveredMessage ? message.handler : undefined;
+    return runInOnErrorScope(handler, () => onError(error, message));
   };
 }
 

@@ -143,6 +143,32 @@ describe("Queue.work", () => {
     await worker.stop();
   });
 
+  test.for([
+    ["none of a running handler", true, 0],
+    ["those of a handler that has returned", false, 1],
+  ] as const)(
+    "of the follow-up messages, an ack in onError after a lost lease stores %s",
+    async ([, readsSignal, stored]) => {
+      const { cluster, client, queue } = await start();
+      await client.setQueueAttributes("q", { attempts: 1 });
+      await client.createQueue("other");
+      await queue.send("x");
+      const acks: unknown[] = [];
+      const worker = queue.work(
+        (_message, context) => {
+          context.send("other", "next");
+          cluster.jump(9_100);
+          if (readsSignal) context.signal.throwIfAborted();
+        },
+        { visibilityTimeoutMs: 10_000, onError: (_, message) => void acks.push(message?.ack()) },
+      );
+      await cluster.advance(500);
+      await worker.stop();
+      expect(await acks[0]).toBe(true);
+      expect((await client.exportMessages("other")).messages).toHaveLength(stored);
+    },
+  );
+
   test("a lease that was ended elsewhere is noticed at the next renewal", async () => {
     const { cluster, client, queue } = await start();
     await queue.send("x");

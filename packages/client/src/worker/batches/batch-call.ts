@@ -96,6 +96,9 @@ export class BatchCall {
         // Work that the handler has left running must stop before its messages can be delivered again.
         if (this.#hasFailed) this.#controller.abort(failedCallError());
         this.hasEnded = true;
+        if (thrown === undefined)
+          for (const member of this.members)
+            member.isFinished = !this.#marks.failures.has(member.message);
         this.#cancelTimer();
         resolve();
       };
