@@ -256,6 +256,34 @@ describe("follow-up messages and results", () => {
     },
   );
 
+  test.for(["handler", "batch handler"])(
+    "an ack in onError stores no follow-up message of a %s that has released its job and returned",
+    async (kind) => {
+      const { kq, client, queue } = await startJobCluster();
+      await queue.send("a");
+      const giveUp = async (
+        message: Message,
+        { send }: Pick<MessageContext, "send">,
+      ): Promise<void> => {
+        send("other", "first half");
+        await message.release({ delayMs: 60_000 });
+      };
+      const acks: unknown[] = [];
+      const worker = queue.work(
+        kind === "handler"
+          ? giveUp
+          : batchHandler(async (messages, batch) => {
+              for (const message of messages) await giveUp(message, batch.job(message));
+            }),
+        { onError: (_, message) => void acks.push(message?.ack()) },
+      );
+      await kq.advance(500);
+      await worker.stop();
+      expect(await Promise.all(acks)).toHaveLength(1);
+      expect(await textsIn(client, "other")).toEqual([]);
+    },
+  );
+
   test("a handler that onError resumes after its timeout stores its follow-up messages with its own ack", async () => {
     const { kq, client, queue } = await startJobCluster();
     await queue.send("a");

@@ -139,7 +139,8 @@ export class HandlerRunner {
       this.handlerThrew(running, abortReason);
       return;
     }
-    running.isFinished = true;
+    // A job that has been released runs again, so its handler may have returned early.
+    running.isFinished = !message.settled;
     // The acknowledgement would not reveal that a blocked handler has lost its last attempt, because the job is gone.
     if (message.isLastAttempt === true && !this.#deps.leases.isSafe(message))
       this.#deps.leases.checkLease(message);

@@ -98,7 +98,8 @@ export class BatchCall {
         this.hasEnded = true;
         if (thrown === undefined)
           for (const member of this.members)
-            member.isFinished = !this.#marks.failures.has(member.message);
+            member.isFinished =
+              !member.message.settled && !this.#marks.failures.has(member.message);
         this.#cancelTimer();
         resolve();
       };
