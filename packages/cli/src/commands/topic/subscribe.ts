@@ -82,7 +82,7 @@ async function subscribe(
     // The earlier state reveals a mistyped topic name, and a setting that the command has removed.
     const before = await subscriptionsOf(client, { topic, queue, signal }).catch(ignoreUnreadable);
     const { outcome } = await client.topic(topic).subscribe(queue, { signal, ...settings });
-    const dropsCopies = outcome === "unchanged" && (await isDropping(client, topic, queue, signal));
+    const dropsCopies = outcome !== "created" && (await isDropping(client, topic, queue, signal));
     return { before, outcome, dropsCopies };
   });
   const summaries = {
