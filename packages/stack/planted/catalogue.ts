@@ -122,7 +122,7 @@ export const STACK_BUGS: readonly StackBug[] = [
   }),
   bug("own-acknowledgement-drops-follow-ups", "follow-ups", {
     file: "client/src/consumer/delivered-message.ts",
-    find: "(handler.followUps?.size ?? 0) > 0",
+    find: "(followUpsToStore(handler)?.size ?? 0) > 0",
     replace: "false",
     tuning: { features: ["history", "followUps"] },
   }),
