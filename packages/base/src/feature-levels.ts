@@ -15,6 +15,7 @@ const LAST_RELEASES: readonly string[] = [
   "1.0.0",
   "1.1.0",
   "1.3.0",
+  "2.0.0",
 ];
 
 /** The lowest feature level that this build serves. Older data is replayed, and then raised to this level. */

@@ -26,6 +26,7 @@ const RELEASES: readonly Release[] = [
   { version: "1.1.0", commit: "e4c5cb78", level: 8, hasBackups: true },
   { version: "1.2.0", commit: "d7b9c3dd3", level: 9, hasBackups: true },
   { version: "1.3.0", commit: "ea9ffef5b", level: 9, hasBackups: true },
+  { version: "2.0.0", commit: "6d9df62b9", level: 10, hasBackups: true },
 ];
 
 /** The newest release. Its level is `CURRENT_LEVEL` until the current version adds a level. */

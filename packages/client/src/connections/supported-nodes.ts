@@ -4,8 +4,11 @@
  */
 import { KQueueyError } from "@kqueuey/contract";
 
-/** The highest feature level of the previous release. */
+/** The lowest feature level that a node of the previous release serves. It is one below the server's `LEVEL_MIN`. */
 const LEVEL_MIN = 9;
+/** The feature levels that introduced the rules `countsInterruptions` and `reportsAwaitedEnds`. */
+const INTERRUPTIONS_LEVEL = 10;
+const AWAITED_ENDS_LEVEL = 10;
 
 /** The next step in every message about something that the nodes lack. */
 export const UPGRADE_ADVICE = "upgrade all nodes, then run kqueuey cluster upgrade";
@@ -21,12 +24,12 @@ export function unservedLevelReason(level: number): string | undefined {
  * without a limit, and only a last attempt that outlasts the worker is not counted.
  */
 export function countsInterruptions(level: number): boolean {
-  return level > LEVEL_MIN;
+  return level >= INTERRUPTIONS_LEVEL;
 }
 
 /** Whether a cluster at `level` sets `isEndAwaited` in receive responses. If it does not, any job may hold a slot. */
 export function reportsAwaitedEnds(level: number): boolean {
-  return level > LEVEL_MIN;
+  return level >= AWAITED_ENDS_LEVEL;
 }
 
 /** Creates the error for a feature that the node at `url` would ignore. A current node checks the level itself. */

@@ -16,8 +16,6 @@ const OLDEST_PEER_RELEASE = lastReleaseOf(LEVEL_MIN);
  * their features with at least every fourth status, and one such report may be lost.
  */
 const STATUSES_WITHOUT_FEATURES = 10;
-/** Release 1.2.0 advertises the same levels as 1.3.0, but lacks this feature and others that this node relies on. */
-const REQUIRED_FEATURE = "replay-polls";
 
 /** Names the peers that are too old, and both ways to upgrade the cluster. */
 export function describeOlderPeers(peers: readonly number[]): string {
@@ -41,8 +39,7 @@ function reportedFeatures(bytes: Uint8Array): readonly string[] | undefined {
 }
 
 function isSupportedRelease(names: readonly string[], levelMin: number): boolean {
-  const has = (name: string): boolean => names.includes(name);
-  return has(REQUIRED_FEATURE) && highestLevel(has) >= levelMin;
+  return highestLevel((name) => names.includes(name)) >= levelMin;
 }
 
 /** Decides from each peer's release which frames this node exchanges with it. */
