@@ -39,7 +39,9 @@ export function isInstalled(root) {
     // Optional packages may be for other platforms.
     if (path === "" || entry.optional === true || entry.devOptional === true) continue;
     const found = present[path];
-    if (found === undefined || found.version !== entry.version) return false;
+    if (found === undefined) return false;
+    // A workspace is linked, so a change of its version needs no installation.
+    if (path.includes("node_modules/") && found.version !== entry.version) return false;
     if (lacksNativeBinary(entry, wanted, present)) return false;
   }
   return true;

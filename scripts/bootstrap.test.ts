@@ -63,6 +63,12 @@ describe("isInstalled", () => {
     expect(isInstalled(root)).toBe(true);
   });
 
+  test("a changed version of a workspace requires no installation", () => {
+    write("package-lock.json", { "packages/base": { version: "2.1.0" } });
+    write("node_modules/.package-lock.json", { "packages/base": { version: "2.0.0" } });
+    expect(isInstalled(root)).toBe(true);
+  });
+
   test("a changed version in the lock file requires an installation", () => {
     write("package-lock.json", { "node_modules/ws": { version: "8.24.0" } });
     write("node_modules/.package-lock.json", ws);
