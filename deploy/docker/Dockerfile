@@ -1,5 +1,5 @@
 # The image of one KQueuey node. No image is published, so build it from the root of the repository:
-#   docker build --file deploy/docker/Dockerfile --tag kqueuey:2.0.0 .
+#   docker build --file deploy/docker/Dockerfile --tag kqueuey:2.1.0 .
 # The node listens on all interfaces, so a container needs KQUEUEY_AUTH, which the image deliberately leaves unset.
 
 # The default has the version in .nvmrc. Another base image must provide Node.js 24, npm, a shell and /usr/bin/env.

@@ -33,12 +33,12 @@ describe("cluster selection", () => {
 
 describe("help", () => {
   it.each([["--version"], ["-v"], ["-V"], ["version"]])("%s prints the version", async (word) => {
-    expect(await setUp().run(word)).toEqual({ code: 0, out: "2.0.0\n", err: "" });
+    expect(await setUp().run(word)).toEqual({ code: 0, out: "2.1.0\n", err: "" });
   });
 
   it("version --json includes the version of Node.js", async () => {
     const { out } = await setUp().run("version", "--json");
-    expect(JSON.parse(out)).toEqual({ version: "2.0.0", node: process.versions.node });
+    expect(JSON.parse(out)).toEqual({ version: "2.1.0", node: process.versions.node });
   });
 
   it("running without arguments prints the short help, and help --all adds the exit codes", async () => {
