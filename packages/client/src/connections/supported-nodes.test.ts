@@ -32,7 +32,14 @@ test("a call waits for a node that announces level 8 only while it starts", asyn
   expect(await outcome).toEqual({ created: true });
 });
 
-test("a node of the previous release is not sent a retention that it would ignore", async () => {
+test("a node of release 2.0.0 at level 9 is sent the features of its protocol version", async () => {
+  const { client } = start({ protocolVersion: 24, featureLevel: 9 });
+  await client.createQueue("q");
+  await client.setQueueAttributes("q", { retentionMs: 60_000 });
+  expect((await client.listQueues({ retentionMs: 60_000 })).queues).toEqual(["q"]);
+});
+
+test("a node of release 1.3.0 is not sent a retention that it would ignore", async () => {
   const { client } = start({ protocolVersion: PROTOCOL_VERSION_MIN, featureLevel: 9 });
   await client.createQueue("q");
   const refusal = { code: "UNSUPPORTED", message: ADVICE };

@@ -10,6 +10,16 @@ const LEVEL_MIN = 9;
 const INTERRUPTIONS_LEVEL = 10;
 const AWAITED_ENDS_LEVEL = 10;
 
+/** The protocol version that introduced each feature whose fields an older node would ignore. */
+const FEATURE_VERSIONS = {
+  "listing queues by retention": 24,
+  "turning the retention off": 24,
+  "parents and children": 24,
+} as const;
+
+/** A feature that some supported nodes lack, as an error message names it. */
+export type NewFeature = keyof typeof FEATURE_VERSIONS;
+
 /** The next step in every message about something that the nodes lack. */
 export const UPGRADE_ADVICE = "upgrade all nodes, then run kqueuey cluster upgrade";
 
@@ -30,6 +40,11 @@ export function countsInterruptions(level: number): boolean {
 /** Whether a cluster at `level` sets `isEndAwaited` in receive responses. If it does not, any job may hold a slot. */
 export function reportsAwaitedEnds(level: number): boolean {
   return level >= AWAITED_ENDS_LEVEL;
+}
+
+/** Whether a node that speaks `protocolVersion` would ignore the fields of a feature. */
+export function ignoresFeature(protocolVersion: number, feature: NewFeature): boolean {
+  return protocolVersion < FEATURE_VERSIONS[feature];
 }
 
 /** Creates the error for a feature that the node at `url` would ignore. A current node checks the level itself. */

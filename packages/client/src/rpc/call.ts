@@ -2,6 +2,7 @@
 
 import { KQueueyError, type Method, type PartitionKey, type WireWriter } from "@kqueuey/contract";
 import type { SendWindow, WindowRequest } from "../connections/send-window.ts";
+import type { NewFeature } from "../connections/supported-nodes.ts";
 
 /** The part of a send or a publish that concerns the window of its connection. */
 export interface WindowedSend extends WindowRequest {
@@ -35,8 +36,8 @@ export interface Call<A> {
   readonly refusalPauseMs?: number;
   /** Whether THROTTLED ends the call, unless an earlier attempt may have taken effect. */
   readonly isOptional?: boolean;
-  /** Names a feature of the call that a node of the previous release would ignore. The call fails at such a node. */
-  readonly newFeature?: string | undefined;
+  /** Names a feature of the call that an older node would ignore. The call fails at such a node. */
+  readonly newFeature?: NewFeature | undefined;
   /** A timeout that starts when the call gets its permit. It applies unless the caller gave an overall timeout. */
   readonly permitTimeoutMs?: number | undefined;
   /** Set if an earlier call with the same request id may have taken effect, to the monotonic time of that call. */

@@ -14,7 +14,6 @@ import {
   hasReason,
   KQueueyError,
   METHOD,
-  PROTOCOL_VERSION,
   REQUEST_ID_WINDOW_MS,
 } from "@kqueuey/contract";
 import type { Transport } from "../api/transport.ts";
@@ -23,7 +22,7 @@ import { noop } from "../async/noop.ts";
 import type { Connection, ResponseSink } from "../connections/connection.ts";
 import type { Pool } from "../connections/pool.ts";
 import type { WindowTicket } from "../connections/send-window.ts";
-import { unsupportedFeatureError } from "../connections/supported-nodes.ts";
+import { ignoresFeature, unsupportedFeatureError } from "../connections/supported-nodes.ts";
 import { type Call, cancelled, type ResponseTiming, type WindowedSend } from "./call.ts";
 import type { LongPoll } from "./long-poll-scheduler.ts";
 import type { StuckCall, StuckCalls } from "./stuck-calls.ts";
@@ -300,7 +299,7 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
       return;
     }
     this.#cancelWait = noop;
-    if (newFeature !== undefined && connection.protocolVersion < PROTOCOL_VERSION) {
+    if (newFeature !== undefined && ignoresFeature(connection.protocolVersion, newFeature)) {
       this.fail(unsupportedFeatureError(newFeature, connection.url));
       return;
     }
