@@ -56,11 +56,20 @@ const COSTS = check("costs", [
   ...["idle-workers", "running-jobs"],
 ]);
 
-const OTHER_COSTS = check("costs of the other cases", [
+/** The full suite checks these programs again, with their planted regressions. */
+const PROGRAMS = check("figures of ordinary programs", [
+  ...COST,
+  "--skip-planted",
+  ...["tenants-memory", "failing-jobs", "killed-worker", "poison-job", "slow-disk"],
+  ...["weekly-job", "forwarded-jobs"],
+]);
+
+const OTHER_COSTS = check("costs of the other cases and of all programs", [
   ...COST,
   "results",
   "fan-in",
   "many-queues",
+  "programs",
 ]);
 
 const EQUIVALENCE = check("equivalence, seeds 101 to 104", [
@@ -141,6 +150,7 @@ export function suites(
     simulation("stack", 1, 90),
     simulation("engine", 1, 40),
     COSTS,
+    PROGRAMS,
     ...STATIC,
     FUZZ_SMOKE,
   ];

@@ -49,7 +49,7 @@ const separateSimulator: Plugin = {
 
 function patching(patch: Patch): Plugin {
   return {
-    name: "planted-step",
+    name: "planted-regression",
     setup: ({ onLoad }) => {
       const filter = new RegExp(`${patch.file.replaceAll("/", ".")}$`);
       onLoad({ filter }, async ({ path }) => ({

@@ -5,8 +5,9 @@
  * run as another seed would. Each figure therefore has a tolerance that is just above its spread over several seeds.
  */
 import { mapValues, type Run } from "./measurement.ts";
+import { TOLERANCE_MIN } from "./programs/figures.ts";
 
-/** A committed count and the amount by which it may move in either direction. Both are per job or per second. */
+/** A committed value and the amount by which it may move in either direction. Both have the same unit. */
 export interface Figure {
   readonly value: number;
   readonly tolerance: number;
@@ -58,7 +59,7 @@ export function updateFigures(
     mapValues(figures, (value, figure): Figure => {
       const others = otherSeeds.map((other) => other[caseName]?.figures[figure] ?? 0);
       const kept = others.length === 0 ? committed[caseName]?.[figure]?.tolerance : undefined;
-      return { value: rounded(value), tolerance: kept ?? toleranceOf([value, ...others]) };
+      return { value: rounded(value), tolerance: kept ?? toleranceOf(figure, [value, ...others]) };
     }),
   );
   return { ...committed, ...updated };
@@ -70,10 +71,11 @@ export function formatFigures(figures: CommittedFigures): string {
   return `${text.replaceAll(/\{\s+("value": \S+)\s+("tolerance": \S+)\s+\}/g, "{ $1 $2 }")}\n`;
 }
 
-function toleranceOf(samples: readonly number[]): number {
+function toleranceOf(figure: string, samples: readonly number[]): number {
   const highest = Math.max(...samples);
   const spread = highest - Math.min(...samples);
-  return Number(Math.max(spread * SPREAD_MARGIN, highest * TOLERANCE_SHARE_MIN).toPrecision(2));
+  const minimum = Math.max(highest * TOLERANCE_SHARE_MIN, TOLERANCE_MIN[figure] ?? 0);
+  return Number(Math.max(spread * SPREAD_MARGIN, minimum).toPrecision(2));
 }
 
 function rounded(value: number): number {

@@ -12,10 +12,13 @@ import {
   updateFigures,
 } from "./committed-figures.ts";
 import { mapValues, type Run } from "./measurement.ts";
-import { PLANTED_STEP } from "./planted-step.ts";
+import { PLANTED_REGRESSIONS, type PlantedRegression } from "./planted-regressions.ts";
+import { PROGRAMS } from "./programs/programs.ts";
 import { formatComparison, formatDeviations, formatRun, type Listing } from "./report.ts";
 
-const HELP = `Counts function calls, peer frames, log entries, disk writes and engine runs in simulated clusters.
+const HELP = `Measures the product in simulated clusters. A counted case reports function calls, peer frames, log entries, disk
+writes and engine runs. A program reports peak memory, bytes read, the longest wait of a healthy job, refused sends,
+worker restarts and lost jobs. CASE is the name of either, or "programs" for all programs.
 
   npm run cost -- [CASE...]              print the figures of these cases, by default of all
   npm run cost -- check [CASE...]        fail if a figure differs from the committed one by more than its tolerance
@@ -27,14 +30,17 @@ const HELP = `Counts function calls, peer frames, log entries, disk writes and e
   --rows N                   the length of that list (default: 20)
   --save FILE                save the run for a comparison
   --workers N                the number of cases that run at a time (default: one for each core)
+  --skip-planted             do not test whether the check detects the planted regressions of these cases
 
-Cases:
-${Object.entries(CASES)
-  .map(([name, { description }]) => `  ${name.padEnd(15)}${description}`)
-  .join("\n")}
+Counted cases:
+${describeAll(CASES)}
+
+Programs:
+${describeAll(PROGRAMS)}
 
 Exit codes: 0 success, 1 the check or a case failed, 2 invalid command line.`;
 
+const ALL_CASES = { ...CASES, ...PROGRAMS };
 const FIGURES_FILE = join(import.meta.dirname, "figures.json");
 const COMMANDS = ["check", "update", "calibrate", "compare"] as const;
 /** The committed values are those of this seed. */
@@ -47,6 +53,7 @@ const { values: flags, positionals } = readFlags(HELP, {
     by: { type: "string", default: "package" },
     rows: { type: "string", default: "20" },
     save: { type: "string" },
+    "skip-planted": { type: "boolean", default: false },
     workers: { type: "string", default: String(availableParallelism()) },
   },
 });
@@ -87,16 +94,34 @@ async function check(run: Run, options: RunOptions): Promise<number> {
     return 1;
   }
   print("All figures are within their tolerances.");
-  const { caseName, description, patch } = PLANTED_STEP;
-  if (!options.cases.includes(caseName)) return 0;
-  const planted = await runCases({ ...options, cases: [caseName], patch });
-  if (findDeviations(committed, planted).length > 0) {
-    print(`The check detects the planted step, in which ${description}.`);
-    return 0;
+  if (flags["skip-planted"]) return 0;
+  let exitCode = 0;
+  for (const planted of PLANTED_REGRESSIONS) {
+    if (!options.cases.includes(planted.caseName)) continue;
+    if (!(await detects(planted, committed, options))) exitCode = 1;
   }
-  print(`The check missed the planted step, in which ${description}.`);
-  print(`The tolerances may be too wide. Run "npm run cost -- calibrate ${caseName}".`);
-  return 1;
+  return exitCode;
+}
+
+async function detects(
+  { caseName, figure, description, patch }: PlantedRegression,
+  committed: CommittedFigures,
+  options: RunOptions,
+): Promise<boolean> {
+  const run = await runCases({ ...options, cases: [caseName], patch });
+  const rise = findDeviations(committed, run).find(
+    (each) => each.figure === figure && each.measured > each.committed.value,
+  );
+  if (rise === undefined) {
+    print(`The check missed the planted regression in which ${description}.`);
+    print(
+      `The tolerance of "${figure}" may be too wide. Run "npm run cost -- calibrate ${caseName}".`,
+    );
+    return false;
+  }
+  const change = `${caseName}: ${figure} rose from ${rise.committed.value} to ${rise.measured}`;
+  print(`The check detects the planted regression in which ${description} (${change}).`);
+  return true;
 }
 
 async function update(run: Run, options: RunOptions, seeds: readonly number[]): Promise<number> {
@@ -119,8 +144,9 @@ function readListing(): Listing {
   return { by, rows: integerFlag("rows", flags.rows, 1) };
 }
 
-function selectCases(names: readonly string[]): readonly string[] {
-  const all = Object.keys(CASES);
+function selectCases(operands: readonly string[]): readonly string[] {
+  const names = operands.flatMap((name) => (name === "programs" ? Object.keys(PROGRAMS) : name));
+  const all = Object.keys(ALL_CASES);
   const unknown = names.find((name) => !all.includes(name));
   if (unknown !== undefined)
     return exitWithUsageError(`"${unknown}" is not a case. The cases are ${all.join(", ")}`);
@@ -130,7 +156,7 @@ function selectCases(names: readonly string[]): readonly string[] {
 /** Leaves out the cases that no longer exist, so that an update removes them from the file. */
 function readFigures(): CommittedFigures {
   const figures: CommittedFigures = JSON.parse(readFileSync(FIGURES_FILE, "utf8"));
-  return mapValues(CASES, (_case, name) => figures[name] ?? {});
+  return mapValues(ALL_CASES, (_case, name) => figures[name] ?? {});
 }
 
 function readRun(file: string): Run {
@@ -146,6 +172,12 @@ function readRun(file: string): Run {
 /** npm runs its scripts in the repository's root, and passes the folder in which the user started it. */
 function userPath(path: string): string {
   return resolve(process.env["INIT_CWD"] ?? ".", path);
+}
+
+function describeAll(cases: Readonly<Record<string, { readonly description: string }>>): string {
+  return Object.entries(cases)
+    .map(([name, { description }]) => `  ${name.padEnd(17)}${description}`)
+    .join("\n");
 }
 
 function print(line: string): void {

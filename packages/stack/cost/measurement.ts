@@ -3,12 +3,12 @@
 /** Amounts by name. */
 export type Amounts = Readonly<Record<string, number>>;
 
-/** The counts of one case. All of them are divided by the number of units. */
+/** The figures of one case or program. Those of a case are divided by the number of units. */
 export interface Measurement {
-  readonly unit: "job" | "second";
+  readonly unit: "job" | "second" | "run";
   /** The figures that are committed: the calls of each package, peer frames, log entries and so on. */
   readonly figures: Amounts;
-  /** The calls of each shipped function, with keys such as "replica/node/node.ts run". */
+  /** The calls of each shipped function, with keys such as "replica/node/node.ts run". A program has none. */
   readonly functions: Amounts;
 }
 

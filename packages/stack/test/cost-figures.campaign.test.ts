@@ -2,6 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { findDeviations, formatFigures, updateFigures } from "../cost/committed-figures.ts";
 import type { Amounts, Run } from "../cost/measurement.ts";
+import { FIGURE } from "../cost/programs/figures.ts";
 import { formatComparison, formatRun } from "../cost/report.ts";
 
 const COMMITTED = {
@@ -50,6 +51,14 @@ describe("the committed figures", () => {
     expect(updateFigures(COMMITTED, runOf({ calls: 80, frames: 200 }), others)["plain"]).toEqual({
       calls: { value: 80, tolerance: 12 },
       frames: { value: 200, tolerance: 1 },
+    });
+  });
+
+  test("a small figure of a program gets an absolute tolerance, but a count of lost jobs gets none", () => {
+    const run = runOf({ [FIGURE.wait]: 7, [FIGURE.lost]: 0 });
+    expect(updateFigures({}, run, [run])["plain"]).toEqual({
+      [FIGURE.wait]: { value: 7, tolerance: 100 },
+      [FIGURE.lost]: { value: 0, tolerance: 0 },
     });
   });
 

@@ -1,0 +1,29 @@
+/** Planted regressions, which prove that the cost check can fail. Each exists only in a temporary bundle. */
+import type { Patch } from "../../sim/planted/bug.ts";
+
+/** A change to the compiled product that must raise one figure of one case or program beyond its tolerance. */
+export interface PlantedRegression {
+  readonly description: string;
+  readonly caseName: string;
+  readonly figure: string;
+  readonly patch: Patch;
+}
+
+/** The check of a case or program also runs its regressions. */
+export const PLANTED_REGRESSIONS: readonly PlantedRegression[] = [
+  {
+    // This step has no effect on behaviour, so no other test could notice it.
+    description: "the client validates each message twice",
+    caseName: "plain",
+    figure: "calls in client",
+    patch: {
+      file: "client/dist/producer/outgoing-message.js",
+      find: "export function toOutgoingMessage(",
+      replace: `export function toOutgoingMessage(...args) {
+        toOutgoingMessageOnce(...args);
+        return toOutgoingMessageOnce(...args);
+      }
+      function toOutgoingMessageOnce(`,
+    },
+  },
+];
