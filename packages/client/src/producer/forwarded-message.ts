@@ -7,6 +7,8 @@ import type { AttributeValue, BodyMessage } from "../api/new-message.ts";
 
 /** The client's messages also have their attributes with the data types, which their public interface leaves out. */
 interface ReceivedMessage extends BodyMessage {
+  readonly id: string;
+  readonly queue: string;
   readonly deduplicationId?: string | undefined;
   readonly typedAttributes?: readonly HotAttribute[];
 }
@@ -18,17 +20,17 @@ export function isReceived(message: unknown): message is ReceivedMessage {
 
 /** Returns the content of a received message, and the options that the program has assigned to it. */
 export function forwardedMessage(message: ReceivedMessage): BodyMessage {
-  const { body, traceHeader, groupId, key, deduplicationId, delayMs, at } = message;
+  const { body, traceHeader, groupId, key, delayMs, at } = message;
   const { priority, ttlMs, slot, replace, maxDelayMs, keepResultMs } = message;
   const { parent, inheritsParent } = message;
-  // A child is deduplicated by its place, so it cannot keep the key of the message from which it is made.
+  // A child is deduplicated by its place, so it cannot have a key of its own.
   const isChild = inheritsParent === true || parent !== undefined;
   return {
     body,
     attributes: attributesWithTypes(message),
     traceHeader,
     groupId,
-    key: key ?? (isChild ? undefined : deduplicationId),
+    key: key ?? (isChild ? undefined : keyOfCopy(message)),
     delayMs,
     at,
     priority,
@@ -40,6 +42,15 @@ export function forwardedMessage(message: ReceivedMessage): BodyMessage {
     parent,
     inheritsParent,
   };
+}
+
+/**
+ * Returns the key that makes it harmless to send a keyed message on twice. The received key cannot serve, because a queue
+ * through which the job has already passed remembers it, and would drop the copy as a duplicate. The id alone cannot
+ * either, because the copies of one publish share it.
+ */
+function keyOfCopy({ deduplicationId, queue, id }: ReceivedMessage): string | undefined {
+  return deduplicationId === undefined ? undefined : `${queue}/${id}`;
 }
 
 /** Restores data types such as `Number`, on which the filters of subscriptions depend. */

@@ -11,7 +11,7 @@ async function setUp() {
   await client.createQueue("mails");
   await client.topic("news").subscribe("mails");
   onTestFinished(() => kq.stop());
-  return { client, mails: client.queue("mails") };
+  return { kq, client, mails: client.queue("mails") };
 }
 
 test("a send refuses every property that it would not store, and shows how to store it", async () => {
@@ -132,7 +132,7 @@ test("data may have dates, undefined properties, class instances and toJSON", as
   expect(await textsIn(client, "mails")).toEqual([JSON.stringify(data)]);
 });
 
-test("a forwarded message keeps its attributes with their types, its group and its key", async () => {
+test("a forwarded message keeps its attributes with their types and its group, and is stored once", async () => {
   const { client } = await setUp();
   await Promise.all(["a.fifo", "b.fifo", "c.fifo"].map((name) => client.createQueue(name)));
   const attributes = { kind: "new", count: { type: "Number", value: "7" } };
@@ -140,16 +140,44 @@ test("a forwarded message keeps its attributes with their types, its group and i
   const received = await client.queue("a.fifo").receive();
   for (const target of [client.queue("b.fifo"), client.queue("c.fifo", { schema: POSITIVE })]) {
     await target.sendBatch(js(received));
+    await target.sendBatch(js(received));
     expect(await target.receive()).toMatchObject([
       {
         data: 7,
         attributes: { kind: "new", count: "7" },
         typedAttributes: expect.arrayContaining([expect.objectContaining({ type: "Number" })]),
         groupId: "g",
-        deduplicationId: "k",
+        deduplicationId: `a.fifo/${received[0]?.id}`,
       },
     ]);
   }
+});
+
+test.each([
+  ["a keyed job to its own queue", "jobs", "jobs", { key: "k" }],
+  ["a keyed job through another queue and back", "jobs", "parked", { key: "k" }],
+  ["a FIFO job without a key to its own queue", "jobs.fifo", "jobs.fifo", { groupId: "g" }],
+  ["a job between queues with the longest names", "j".repeat(80), "p".repeat(80), { key: "k" }],
+])("a handler that sends on %s loses nothing", async (_, home, via, options) => {
+  const { kq, client } = await setUp();
+  for (const name of [home, via]) await client.ensureQueue(name);
+  let runs = 0;
+  client.queue(home).work((message, { send }) => {
+    if (++runs < 3) send(via, message);
+  });
+  if (via !== home) client.queue(via).work((message, { send }) => send(home, message));
+  await client.queue(home).send({ body: "job", ...options });
+  await kq.advance("1m");
+  expect(runs).toBe(3);
+});
+
+test("equal bodies that are sent on to a FIFO queue which deduplicates by content are all stored", async () => {
+  const { client, mails } = await setUp();
+  const fifo = { contentBasedDeduplication: true };
+  await client.createQueue("next.fifo", { attributes: { fifo } });
+  await mails.sendBatch(["a", "b"].map((key) => ({ body: "same", groupId: "g", key })));
+  await client.queue("next.fifo").sendBatch(await mails.receive({ maxMessages: 2 }));
+  expect(await textsIn(client, "next.fifo")).toEqual(["same", "same"]);
 });
 
 test("the index or key that map or forEach passes to a call that sends is accepted", async () => {

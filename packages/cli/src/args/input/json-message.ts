@@ -43,7 +43,7 @@ const decoder = new TextDecoder("utf-8", { fatal: true });
 
 /** Parses a line into a message. Throws INVALID_MESSAGE with a description of the expected form. */
 export function parseJsonMessage(line: string | Uint8Array): MessageObject {
-  return messageOf(parseMessageFields(line));
+  return newMessageOf(parseMessageFields(line));
 }
 
 /** Parses a line of `ack --send-jsonl`, which is a message with the name of its queue. */
@@ -52,8 +52,23 @@ export function parseJsonFollowUp(line: string): {
   readonly message: MessageObject;
 } {
   const { queue, ...fields } = parseMessageFields(line);
-  if (typeof queue === "string") return { queue, message: messageOf(fields) };
+  if (typeof queue === "string") return { queue, message: newMessageOf(fields) };
   throw invalidMessage('a message must name its queue, such as {"queue":"emails","body":"hello"}');
+}
+
+function newMessageOf(fields: Readonly<Record<string, unknown>>): MessageObject {
+  const message = messageOf(fields);
+  return { ...message, key: keyOfCopy(fields) ?? message.key };
+}
+
+/**
+ * Returns the key for sending on a line of `receive --json`, unless the line has no key or sets `key` itself. A queue
+ * through which the job has already passed remembers the received key, and would drop the copy as a duplicate.
+ */
+export function keyOfCopy(fields: Readonly<Record<string, unknown>>): string | undefined {
+  const { messageId, deduplicationId, key } = fields;
+  const isInherited = typeof deduplicationId === "string" && typeof key !== "string";
+  return isInherited && typeof messageId === "string" ? messageId : undefined;
 }
 
 /** Converts the fields of a line into a message. `moreFields` continues the list of valid fields in an error. */

@@ -5,6 +5,7 @@
 import { isRecord } from "@kqueuey/contract";
 import {
   invalidMessage,
+  keyOfCopy,
   type MessageObject,
   messageOf,
   parseMessageFields,
@@ -19,6 +20,8 @@ export interface MessageLine {
   readonly expiresAtMs: number | undefined;
   /** The id that `receive --json` has printed. */
   readonly messageId: string | undefined;
+  /** The key with which a received message is sent on, in place of the one that it was received with. */
+  readonly keyOfCopy: string | undefined;
   /** The remaining fields are those of `MovedMessage`. */
   readonly isFifo: boolean;
   readonly originalKey: string | undefined;
@@ -40,6 +43,7 @@ export function parseMessageLine(line: string | Uint8Array): MessageLine {
     dueAtMs: timeOf("dueAtMs", dueAtMs),
     expiresAtMs: timeOf("expiresAtMs", expiresAtMs),
     messageId: typeof messageId === "string" ? messageId : undefined,
+    keyOfCopy: keyOfCopy(fields),
     isFifo: fifo === true || sequenceNumber !== undefined,
     originalKey: textOf("originalKey", originalKey ?? undefined),
     failure: typeof lastError === "string" ? lastError : undefined,

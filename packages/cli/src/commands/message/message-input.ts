@@ -87,7 +87,8 @@ export async function messageInputOf(
 
 function readJsonLine(text: string | Uint8Array, options: InputOptions): MessageObject {
   const line = parseMessageLine(text);
-  return messageAt({ ...line, message: withDefaults(line.message, options) }, Date.now());
+  const message = { ...line.message, key: line.keyOfCopy ?? line.message.key };
+  return messageAt({ ...line, message: withDefaults(message, options) }, Date.now());
 }
 
 /** Whether a line opens a JSON document that continues on the next lines. */

@@ -1,6 +1,7 @@
 /** Tests `kqueuey send` with an argument, a file, plain lines and JSON lines. */
 import { KQueueyError, type PeekedMessage } from "@kqueuey/client";
 import { expect, test } from "vitest";
+import { parseJsonFollowUp } from "../../args/input/json-message.ts";
 import type { CliContext } from "../../environment.ts";
 import { type CommandLine, linesOf, setUp } from "../../testing/command-line.ts";
 
@@ -175,6 +176,22 @@ test("piping receive --json into send --jsonl preserves attribute types", async 
   const to = await withLines(out.trimEnd());
   expect(await to.run("send", "q", "--jsonl")).toMatchObject({ code: 0, err: "" });
   expect(JSON.parse((await to.run("receive", "q", "--json")).out)).toMatchObject(expected);
+});
+
+test("a keyed line of receive --json returns to its queue once, unless the line sets that key itself", async () => {
+  let line = "";
+  const t = await withQueue({ lines: () => linesOf(line) });
+  await t.run("send", "q", "job", "--key", "k");
+  const received = (await t.run("receive", "q", "--ack", "--json")).out.trimEnd();
+  line = JSON.stringify({ ...JSON.parse(received), key: "k" });
+  await t.run("send", "q", "--jsonl");
+  expect(await storedTexts(t)).toEqual([]);
+  line = received;
+  await t.run("send", "q", "--jsonl");
+  await t.run("send", "q", "--jsonl");
+  expect(await storedTexts(t)).toEqual(["job"]);
+  const followUp = parseJsonFollowUp(JSON.stringify({ ...JSON.parse(received), queue: "q" }));
+  expect(followUp.message.key).toBe(JSON.parse(received).messageId);
 });
 
 test("send --jsonl rejects attributeTypes that match no attribute", async () => {
