@@ -211,6 +211,29 @@ describe("fanOut", () => {
     const refusals = Array(3).fill(expect.stringContaining("the handler of a child"));
     expect(outcomes).toEqual({ 0: refusals, batch: refusals, plain: Array(3).fill("sent") });
   });
+
+  test("the handler of a child cannot send a parent into its own place, but may send a replacement", async () => {
+    const { kq, client } = await startJobCluster();
+    await client.createQueue("inner");
+    const { messageId: id } = await client.fanOut({ parent: PARENT, children: childrenOf(2) });
+    const place = (index: number) => ({ queue: "q", id, index });
+    const child = { queue: "inner", body: "chunk" };
+    let outcomes: string[] | undefined;
+    const handler = async ({ text }: Message): Promise<void> => {
+      if (text !== "0") throw new DeadLetter("corrupt");
+      const parent = { queue: "inner", body: "document", key: "d", parent: place(0) };
+      const replacement = { body: "replacement", key: "r", parent: place(1), children: 0 };
+      const calls = [
+        client.fanOut({ parent, children: [child] }),
+        client.queue("inner").send(replacement),
+      ];
+      outcomes = await Promise.all(calls.map((call) => call.then(() => "sent", String)));
+    };
+    client.queue("other").work(handler, { onError: () => undefined });
+    await kq.until(() => outcomes !== undefined);
+    expect(outcomes).toEqual([expect.stringContaining("the handler of a child"), "sent"]);
+    expect(await textsIn(client, "inner")).toEqual(["replacement"]);
+  });
 });
 
 test("every way of acknowledging passes a child's place to its heir", async () => {

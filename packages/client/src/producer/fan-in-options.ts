@@ -102,7 +102,9 @@ export function withFanInOptions(
       ? "a published message cannot be a parent or a child, because it has many copies: send it to a queue"
       : describeInvalidFanIn({ job: all, delayMs, deduplicationId: key }, { isFifo, isFollowUp });
   if (problem !== undefined) throw new KQueueyError("INVALID_ARGUMENT", problem);
-  if (all.children !== undefined && all.parent === undefined && isInChildScope())
+  // A message with `children: 0` and a place replaces a failed child, and has no children that could be left behind.
+  const isReplacement = all.children === 0 && all.parent !== undefined;
+  if (all.children !== undefined && !isReplacement && isInChildScope())
     throw new KQueueyError("INVALID_ARGUMENT", IN_CHILD_HANDLER);
   return all;
 }
