@@ -45,6 +45,7 @@ test("invalid job attributes are rejected with an error that names them", async 
   const cases: [object, string][] = [
     [{ retry: { maxMs: 5 } }, "retry.initialMs"],
     [{ retry: { initialMs: 5, attempts: 3 } }, "set the queue attribute attempts"],
+    [{ groupOverrides: { unpaid: { inFlight: 0 } } }, "or omitted for no limit"],
     [{ limit: { inflight: 5 } }, "no option inflight: did you mean inFlight?"],
     [{ limit: 5 }, "limit is 5"],
     [{ groupLimit: { rate: { count: 0 } } }, "groupLimit.rate.count"],

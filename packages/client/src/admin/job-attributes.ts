@@ -10,6 +10,7 @@ import {
   KQueueyError,
   type LimitSchema,
   mapScalars,
+  rangeWhenOn,
   rateWithDefaults,
   retryWithDefaults,
 } from "@kqueuey/contract";
@@ -58,7 +59,13 @@ const RETRY: RulesOf<RetryPolicy> = {
   factor: numberInRange(JOB_LIMITS.retryFactor.min, JOB_LIMITS.retryFactor.max),
   jitterPercent: integerInRange(JOB_LIMITS.retryJitterPercent),
 };
-const LIMIT: RulesOf<Limit> = { inFlight: integerInRange(JOB_LIMITS.inFlight), rate: checkedLater };
+const isInFlightLimit = integerInRange(rangeWhenOn(JOB_LIMITS.inFlight));
+const LIMIT: RulesOf<Limit> = {
+  // The protocol reads 0 as no limit, which is the opposite of what a caller who writes 0 is likely to want.
+  inFlight: (value) =>
+    value === 0 ? `${isInFlightLimit(value)}, or omitted for no limit` : isInFlightLimit(value),
+  rate: checkedLater,
+};
 const RATE: RulesOf<Rate> = {
   count: integerInRange(JOB_LIMITS.rateCount),
   perMs: integerInRange(JOB_LIMITS.ratePerMs),

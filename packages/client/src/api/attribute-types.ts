@@ -151,7 +151,7 @@ export interface RetryPolicy {
 
 /** A limit on deliveries, across all workers. */
 export interface Limit {
-  /** The maximum number of messages in flight, up to 1,000,000. Default: no maximum. */
+  /** The maximum number of messages in flight, from 1 to 1,000,000. Default: no maximum. */
   readonly inFlight?: number | undefined;
   /** The maximum rate of deliveries, including redeliveries. Default: no maximum. */
   readonly rate?: Rate | undefined;

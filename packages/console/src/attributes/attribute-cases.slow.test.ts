@@ -55,30 +55,30 @@ jobs-on maxMessages=4294967295 => {"maxMessages":4294967295}
 jobs-on maxMessages=4294967296 => "Maximum length must be a whole number from 0 to 4,294,967,295."
 jobs-on maxMessages= => {"maxMessages":0}
 jobs-on maxMessages=x => "Maximum length must be a whole number from 0 to 4,294,967,295."
-jobs-on limit-in-flight=-1 => "Queue limit: The in-flight limit must be a whole number from 0 to 1,000,000."
-jobs-on limit-in-flight=0 => {"limit":{"inFlight":0}}
+jobs-on limit-in-flight=-1 => "Queue limit: The in-flight limit must be a whole number from 1 to 1,000,000."
+jobs-on limit-in-flight=0 => "Queue limit: The in-flight limit must be a whole number from 1 to 1,000,000."
 jobs-on limit-in-flight=1000000 => {"limit":{"inFlight":1000000}}
-jobs-on limit-in-flight=1000001 => "Queue limit: The in-flight limit must be a whole number from 0 to 1,000,000."
+jobs-on limit-in-flight=1000001 => "Queue limit: The in-flight limit must be a whole number from 1 to 1,000,000."
 jobs-on limit-in-flight= => {"limit":{"inFlight":0}}
-jobs-on limit-in-flight=x => "Queue limit: The in-flight limit must be a whole number from 0 to 1,000,000."
-jobs-on groupLimit-in-flight=-1 => "Limit per group: The in-flight limit must be a whole number from 0 to 1,000,000."
-jobs-on groupLimit-in-flight=0 => {"groupLimit":{"inFlight":0}}
+jobs-on limit-in-flight=x => "Queue limit: The in-flight limit must be a whole number from 1 to 1,000,000."
+jobs-on groupLimit-in-flight=-1 => "Limit per group: The in-flight limit must be a whole number from 1 to 1,000,000."
+jobs-on groupLimit-in-flight=0 => "Limit per group: The in-flight limit must be a whole number from 1 to 1,000,000."
 jobs-on groupLimit-in-flight=1000000 => {"groupLimit":{"inFlight":1000000}}
-jobs-on groupLimit-in-flight=1000001 => "Limit per group: The in-flight limit must be a whole number from 0 to 1,000,000."
+jobs-on groupLimit-in-flight=1000001 => "Limit per group: The in-flight limit must be a whole number from 1 to 1,000,000."
 jobs-on groupLimit-in-flight= => {"groupLimit":{"inFlight":0}}
-jobs-on groupLimit-in-flight=x => "Limit per group: The in-flight limit must be a whole number from 0 to 1,000,000."
+jobs-on groupLimit-in-flight=x => "Limit per group: The in-flight limit must be a whole number from 1 to 1,000,000."
 jobs-on retry-max=&retry-initial=-1 => "First delay must be from 0 s to 30 d."
 jobs-on retry-max=&retry-initial=0 => {"retry":{"initialMs":0}}
 jobs-on retry-max=&retry-initial=2592000 => {"retry":{"initialMs":2592000000,"maxMs":0,"jitterPercent":20,"factor":2}}
 jobs-on retry-max=&retry-initial=2592001 => "First delay must be from 0 s to 30 d."
 jobs-on retry-max=&retry-initial= => {"retry":{"initialMs":0}}
 jobs-on retry-max=&retry-initial=x => "First delay must be a number, such as 30."
-jobs-on overrides=a+in-flight=-1 => "Group a: The in-flight limit must be a whole number from 0 to 1,000,000."
-jobs-on overrides=a+in-flight=0 => {"groupOverrides":{"groups":{"a":{"inFlight":0}}}}
+jobs-on overrides=a+in-flight=-1 => "Group a: The in-flight limit must be a whole number from 1 to 1,000,000."
+jobs-on overrides=a+in-flight=0 => "Group a: The in-flight limit must be a whole number from 1 to 1,000,000."
 jobs-on overrides=a+in-flight=1000000 => {"groupOverrides":{"groups":{"a":{"inFlight":1000000}}}}
-jobs-on overrides=a+in-flight=1000001 => "Group a: The in-flight limit must be a whole number from 0 to 1,000,000."
+jobs-on overrides=a+in-flight=1000001 => "Group a: The in-flight limit must be a whole number from 1 to 1,000,000."
 jobs-on overrides=a+in-flight= => "Group a: Write rate=10/s, burst=20 or in-flight=5 after the id, each once, or unlimited."
-jobs-on overrides=a+in-flight=x => "Group a: The in-flight limit must be a whole number from 0 to 1,000,000."
+jobs-on overrides=a+in-flight=x => "Group a: The in-flight limit must be a whole number from 1 to 1,000,000."
 jobs-on overrides= => {"groupOverrides":{"groups":{}}}
 jobs-off deadLetterExpired=on => {"deadLetterExpired":true}
 jobs-on deadLetterExpired=unchecked => {"deadLetterExpired":false}

@@ -1,5 +1,11 @@
 /** Converts rate and concurrency limits to and from the text that the console shows and accepts. */
-import { formatRateText, JOB_LIMITS, parseRateText, rateWithDefaults } from "@kqueuey/contract";
+import {
+  formatRateText,
+  JOB_LIMITS,
+  parseRateText,
+  rangeWhenOn,
+  rateWithDefaults,
+} from "@kqueuey/contract";
 import { wholeNumberOf } from "../components/form.tsx";
 import { count } from "../text/format.ts";
 
@@ -53,7 +59,8 @@ function defaultBurst(rate: RateValue): number {
 
 /** Returns the limit that the user typed, or an error message. */
 export function parseLimit(texts: LimitTexts): LimitValue | string {
-  const inFlight = wholeNumberOf(texts.inFlight, "The in-flight limit", JOB_LIMITS.inFlight) ?? 0;
+  const range = rangeWhenOn(JOB_LIMITS.inFlight);
+  const inFlight = wholeNumberOf(texts.inFlight, "The in-flight limit", range) ?? 0;
   if (typeof inFlight === "string") return inFlight;
   const burst = wholeNumberOf(texts.burst, "The burst", JOB_LIMITS.rateBurst) ?? 0;
   if (typeof burst === "string") return burst;
