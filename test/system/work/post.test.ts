@@ -244,7 +244,7 @@ test.each([
 });
 
 test.each([
-  [429, 10],
+  [429, 100],
   [503, 1],
 ])(
   "the worker pauses while every response is a %d (message groups: %d)",

@@ -70,27 +70,45 @@ test("a batch of one throttled group holds that group and does not pause the wor
   expect(backoff.pauseReason).toBeUndefined();
 });
 
-test.each([
-  [429, 5],
-  [429, 100],
-  [503, 1],
-  [503, 100],
-])("a server that responds with %d to all of %d groups pauses the worker", (status, count) => {
+const groupsOf = (count: number): string[] => Array.from({ length: count }, (_, at) => `${at}`);
+
+test.each([1, 100])(
+  "a server that responds with 503 to all of %d groups pauses the worker",
+  (count) => {
+    const { backoff, holdsAfter, wait } = setUp();
+    for (const seconds of [1, 2, 4]) {
+      expect(holdsAfter(100 / count, groupsOf(count), 503)).toEqual([]);
+      expect(backoff.pauseReason).toContain(`HTTP 503 (backing off for ${seconds}s)`);
+      wait(seconds);
+    }
+  },
+);
+
+test("99 throttled groups are put on hold, and never pause the worker for the others", () => {
   const { backoff, holdsAfter, wait } = setUp();
-  const groups = Array.from({ length: count }, (_, at) => `${at}`);
   for (const seconds of [1, 2, 4]) {
-    expect(holdsAfter(100 / count, groups, status)).toEqual([]);
-    expect(backoff.pauseReason).toContain(`HTTP ${status} (backing off for ${seconds}s)`);
+    expect(holdsAfter(100, groupsOf(99))).toEqual(Array(99).fill(seconds));
+    expect(backoff.pauseReason).toBeUndefined();
     wait(seconds);
+  }
+});
+
+test("every 100 throttled groups pause the worker for a second, and never for longer", () => {
+  const { backoff, holdsAfter, wait } = setUp();
+  for (let round = 0; round < 5; round++) {
+    holdsAfter(1, groupsOf(100));
+    expect(backoff.pauseReason).toContain("HTTP 429 (backing off for 1s)");
+    wait(1);
+    expect(backoff.pauseReason).toBeUndefined();
   }
 });
 
 test("groups that were throttled while others were served do not add up to a pause", () => {
   const { backoff, holdsAfter } = setUp();
-  const groups = ["a", "b", "c", "d", "e", "f", "g", "h"];
-  holdsAfter(20, groups.slice(0, 4));
+  holdsAfter(1, groupsOf(99));
   backoff.recordAccepted(jobsOf("served"));
-  expect([holdsAfter(100, groups).length, backoff.pauseReason]).toEqual([8, undefined]);
+  holdsAfter(1, ["another"]);
+  expect(backoff.pauseReason).toBeUndefined();
 });
 
 test.each([
@@ -101,10 +119,7 @@ test.each([
   (count, holds) => {
     const { holdsAfter } = setUp();
     holdsAfter(99, ["first"]);
-    holdsAfter(
-      1,
-      Array.from({ length: count }, (_, at) => `${at}`),
-    );
+    holdsAfter(1, groupsOf(count));
     expect(holdsAfter(1, ["first"])).toEqual(holds);
   },
 );

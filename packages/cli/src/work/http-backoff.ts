@@ -5,14 +5,17 @@
  *
  * A run of 429s for one message group puts only that group on hold. A 503 never does: a hold applies to all workers,
  * and the servers of the others may be healthy.
+ *
+ * However many groups get a 429, the next job may be that of a group which the server accepts. Such responses therefore
+ * only pace the worker, with a pause that never grows.
  */
 import { formatDurationText } from "@kqueuey/contract";
 import type { WorkLog } from "./work-log.ts";
 
 /** The worker pauses, or holds a group, after this many consecutive postponed jobs. */
 const CONSECUTIVE_MAX = 100;
-/** How many 429s of one group count towards a pause, so that it takes at least five groups to pause the worker. */
-const GROUP_SHARE_MAX = 20;
+/** The worker makes its shortest pause after 429s for this many different groups, without an accepted job in between. */
+const REFUSED_GROUPS_MAX = 100;
 /** The number of throttled groups that are tracked. The one that has been tracked for longest makes room. */
 const GROUPS_MAX = 10_000;
 /** A pause or hold doubles within these bounds until the server accepts a job, but never exceeds `Retry-After`. */
@@ -28,19 +31,16 @@ export interface PostedJobs {
   readonly groupId: string | undefined;
 }
 
-/** A message group whose last response was a 429. */
-interface ThrottledGroup {
-  readonly run: PostponementRun;
-  /** How many of its jobs have counted towards the next pause of the worker. */
-  share: number;
-}
-
 /** Tracks the postponements of one server. */
 export class HttpBackoff {
   readonly #log: WorkLog;
   readonly #nowMs: () => number;
   readonly #run = new PostponementRun();
-  readonly #groups = new Map<string, ThrottledGroup>();
+  /** The message groups whose last response was a 429. */
+  readonly #groups = new Map<string, PostponementRun>();
+  /** The groups that have had a 429 since the last accepted job or pause. */
+  readonly #refusedGroups = new Set<string>();
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
   #total = 0;
   #reason = "";
   #loggedMs = Number.NEGATIVE_INFINITY;
@@ -52,7 +52,7 @@ export class HttpBackoff {
 
   /** Why no job may be posted now, or undefined if one may. */
   get pauseReason(): string | undefined {
-    return this.#nowMs() < this.#run.pausedUntilMs ? this.#reason : undefined;
+    return this.#nowMs() < this.#pausedUntilMs ? this.#reason : undefined;
   }
 
   /** Records a response that postponed jobs by `delayMs`. Returns how long to hold their group, if at all. */
@@ -67,33 +67,30 @@ export class HttpBackoff {
       this.#log("postponed", `${text}; postponements so far: ${total}`, { status, delayMs, total });
     }
     if (groupId === undefined || status !== TOO_MANY_REQUESTS) {
-      this.#countTowardsPause(count, status, delayMs);
+      const pauseMs = this.#run.add(count, delayMs, nowMs);
+      if (pauseMs !== undefined) this.#pause(status, pauseMs);
       return undefined;
     }
-    const group = this.#track(groupId);
-    if (this.pauseReason === undefined) {
-      const counted = Math.min(count, GROUP_SHARE_MAX - group.share);
-      group.share += counted;
-      this.#countTowardsPause(counted, status, delayMs);
-    }
-    return group.run.add(count, delayMs, nowMs);
+    if (this.pauseReason === undefined) this.#refusedGroups.add(groupId);
+    if (this.#refusedGroups.size >= REFUSED_GROUPS_MAX) this.#pause(status, PAUSE_FIRST_MS);
+    return this.#track(groupId).add(count, delayMs, nowMs);
   }
 
   /** Records any other response. It says nothing about the other groups, which may still be throttled. */
   recordAccepted({ groupId }: PostedJobs): void {
     this.#run.reset();
+    if (this.#refusedGroups.size > 0) this.#refusedGroups.clear();
     if (groupId !== undefined) this.#groups.delete(groupId);
   }
 
-  #countTowardsPause(count: number, status: number, delayMs: number): void {
-    const pauseMs = this.#run.add(count, delayMs, this.#nowMs());
-    if (pauseMs === undefined) return;
+  #pause(status: number, pauseMs: number): void {
+    this.#pausedUntilMs = this.#nowMs() + pauseMs;
     this.#reason = `it responds to every job with HTTP ${status} (backing off for ${formatDurationText(pauseMs)})`;
-    for (const group of this.#groups.values()) group.share = 0;
+    this.#refusedGroups.clear();
   }
 
-  #track(groupId: string): ThrottledGroup {
-    const group = this.#groups.get(groupId) ?? { run: new PostponementRun(), share: 0 };
+  #track(groupId: string): PostponementRun {
+    const group = this.#groups.get(groupId) ?? new PostponementRun();
     this.#groups.set(groupId, group);
     if (this.#groups.size > GROUPS_MAX) this.#groups.delete(this.#groups.keys().next().value ?? "");
     return group;
@@ -102,20 +99,20 @@ export class HttpBackoff {
 
 /** The consecutive postponements of a server or of one message group. */
 class PostponementRun {
-  pausedUntilMs: number = Number.NEGATIVE_INFINITY;
+  #pausedUntilMs = Number.NEGATIVE_INFINITY;
   #consecutive = 0;
   #nextPauseMs = PAUSE_FIRST_MS;
 
   /** Counts postponed jobs, and returns the length of the pause that they start, if they do. */
   add(count: number, delayMs: number, nowMs: number): number | undefined {
     // The requests that were in flight when the pause began do not lengthen it.
-    if (nowMs < this.pausedUntilMs) return undefined;
+    if (nowMs < this.#pausedUntilMs) return undefined;
     this.#consecutive += count;
     if (this.#consecutive < CONSECUTIVE_MAX) return undefined;
     this.#consecutive = 0;
     const pauseMs = Math.min(this.#nextPauseMs, delayMs);
     this.#nextPauseMs = Math.min(2 * pauseMs, PAUSE_MAX_MS);
-    this.pausedUntilMs = nowMs + pauseMs;
+    this.#pausedUntilMs = nowMs + pauseMs;
     return pauseMs;
   }
 
