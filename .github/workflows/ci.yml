@@ -323,19 +323,19 @@ jobs:
   try-published:
     needs: publish-files
     runs-on: ubuntu-24.04
-    timeout-minutes: 15
+    timeout-minutes: 45
     steps:
       - uses: actions/setup-node@v6
         with:
           node-version: lts/*
-      # The registry can take a few minutes to serve a new version.
+      # The registry scans a new version before it serves it, which can take over 15 minutes. This step waits for 30.
       - name: Install the published packages
         run: |
           version="${GITHUB_REF_NAME#v}"
           npm init --yes
-          for _ in {1..30}; do
+          for _ in {1..60}; do
             npm install --prefer-online "kqueuey@$version" "@kqueuey/client@$version" && break
-            sleep 10
+            sleep 30
           done
           test "$(node_modules/.bin/kqueuey --version)" = "$version"
       - name: Send a message with the client, and receive it with the command
