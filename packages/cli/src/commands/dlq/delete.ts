@@ -2,7 +2,7 @@
  * `kqueuey dlq delete` and `kqueuey dlq purge`: delete some or all dead letters of a queue. Neither deletes a live job,
  * or another queue's dead letters in a shared dead-letter queue.
  */
-import type { ClusterClient, PeekedMessage } from "@kqueuey/client";
+import type { ClusterClient } from "@kqueuey/client";
 import type { DeadLetterLocation } from "@kqueuey/client/shared";
 import { ownerOfManagedQueue } from "@kqueuey/contract";
 import type { Command } from "commander";
@@ -27,7 +27,6 @@ import {
   findDeadLetter,
   QUEUE_HELP,
   requireLocation,
-  sourceOf,
 } from "./location.ts";
 import { changeEach } from "./outcomes.ts";
 
@@ -49,7 +48,7 @@ export function addDlqDelete(parent: Command, context: CliContext): void {
         const ids = await expandDeadLetterIds(client, location, given, signal);
         await changeEach(context, options, { queue, ids }, async (id) => {
           const found = await findDeadLetter(client, location, { id, bodyBytes: 0, signal });
-          if (found === undefined || !isOwn(found.message, location)) return "not_dead_letter";
+          if (found === undefined) return "not_dead_letter";
           // Cancelling it in its source would remove a live job if the message has just been redriven.
           const outcome = await client.queue(location.store).cancel(id, { signal });
           return outcome === "cancelled" ? "deleted" : outcome;
@@ -111,13 +110,6 @@ async function purge(
     json: { queue: owner, deleted },
     text: `deleted ${formatDeadLetters(deleted)} of ${owner}${rest}\n${earlier}`,
   });
-}
-
-/** In a dead-letter queue that the user has chosen, a message without a source may be a live job. */
-function isOwn(message: PeekedMessage, { store, source }: DeadLetterLocation): boolean {
-  return (
-    source === undefined || ownerOfManagedQueue(store) !== undefined || sourceOf(message) === source
-  );
 }
 
 async function locateDeletable(

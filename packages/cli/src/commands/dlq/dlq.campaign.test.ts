@@ -304,3 +304,60 @@ test("dlq list adds up the partly searched messages of all its pages", async () 
   const { out } = await t.run("dlq", "list", "failed", "--search", "needle", "--json");
   expect(JSON.parse(out)).toMatchObject({ messages: [], partlySearched: 1_020 });
 });
+
+test("no dlq command takes the live jobs of a dead-letter queue for dead letters", async () => {
+  const t = setUp();
+  const client = await createOrders(t);
+  const failed = client.queue("failed");
+  const { messageId: live } = await failed.send("live");
+  const [running] = await failed.receive();
+  await running?.release({ error: "the subscribed queue orders was full", delayMs: 600_000 });
+  const { messageId: waiting } = await failed.send("waiting");
+  const [dead = ""] = await fail(t, "orders", "a");
+  for (const queue of ["failed", "orders"]) {
+    const listed = JSON.parse((await t.run("dlq", "list", queue, "--json")).out);
+    expect(listed).toMatchObject({ total: 1, messages: [{ messageId: dead }] });
+    for (const id of [live, waiting]) {
+      expect((await t.run("dlq", "show", queue, id)).err).toContain("is not a dead letter");
+      for (const verb of ["delete", "redrive"])
+        expect((await t.run("dlq", verb, queue, id)).code).toBe(5);
+    }
+  }
+  expect((await t.run("dlq", "list", "failed")).out).toContain("failed also holds live jobs");
+  expect((await t.run("dlq", "delete", "failed", dead)).code).toBe(0);
+  for (const verb of ["purge", "redrive"])
+    for (const queue of ["failed", "orders"]) {
+      await t.run("dlq", verb, queue);
+      await (await t.cluster()).advance("2s");
+    }
+  expect(await bodiesOf(t, "failed")).toEqual(["live", "waiting"]);
+});
+
+test("dlq list pages through the dead letters behind the live jobs of their queue", async () => {
+  const t = setUp();
+  await (await createOrders(t))
+    .queue("failed")
+    .sendBatch(Array.from({ length: 250 }, () => "live"));
+  await fail(t, "orders", "a", "b", "c");
+  const { out } = await t.run("dlq", "list", "failed", "--limit", "2");
+  expect(out).toMatch(/^showing 2 of 3 dead letters in failed\n.* a\n.* b\n/s);
+  const after = /--after (\d+)/.exec(out)?.[1] ?? "";
+  expect((await t.run("dlq", "list", "failed", "--after", after)).out).toMatch(
+    /^showing 1 of 3 .* c\n$/s,
+  );
+});
+
+test.each([false, true])(
+  "dlq lists and deletes the undeliverable copy of a subscription with envelope: %s",
+  async (envelope) => {
+    const t = setUp();
+    const client = await t.client("billing", "failed");
+    await client.topic("orders").subscribe("billing", { deadLetterQueue: "failed", envelope });
+    await client.deleteQueue("billing");
+    await client.topic("orders").publish("copy");
+    await (await t.cluster()).advance("5s");
+    const { messages } = JSON.parse((await t.run("dlq", "list", "failed", "--json")).out);
+    expect(messages).toHaveLength(1);
+    expect((await t.run("dlq", "delete", "failed", messages[0].messageId)).code).toBe(0);
+  },
+);

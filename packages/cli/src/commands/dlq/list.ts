@@ -1,7 +1,12 @@
 /** `kqueuey dlq list`: counts the dead letters of each queue, or lists those of one queue with their reasons. */
-import type { ClusterClient, PeekedMessage } from "@kqueuey/client";
+import type { ClusterClient, PeekedMessage, PeekedPage } from "@kqueuey/client";
 import { readerOf } from "@kqueuey/client/internal";
-import { countDeadLetters as countAt, formatAmount, groupByReason } from "@kqueuey/client/shared";
+import {
+  countDeadLetters as countAt,
+  type DeadLetterLocation,
+  formatAmount,
+  groupByReason,
+} from "@kqueuey/client/shared";
 import { managedQueueNameOf, ownerOfManagedQueue } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
@@ -20,6 +25,7 @@ import { formatCount, renderTable } from "../../render/table.ts";
 import { bodyPreview, messageToJson, peekMany } from "../message/peek.ts";
 import {
   describeEarlierLetters,
+  isDeadLetterAt,
   QUEUE_HELP,
   reasonOf,
   requireLocation,
@@ -128,9 +134,11 @@ async function listDeadLetters(
   const location = await requireLocation(client, queue, signal);
   const { store, source } = location;
   const earlier = await describeEarlierLetters(client, location, signal);
-  const state = source === undefined ? "all" : "dead";
-  const query = { state, limit, after, search, bodyBytes: undefined, signal } as const;
-  const { messages, nextAfter, partlySearched } = await peekMany(client, source ?? store, query);
+  const { messages, nextAfter, partlySearched, hasOthers } = await peekDeadLetters(
+    client,
+    location,
+    { limit, after, search, signal },
+  );
   const reasons = countReasons(messages);
   const isComplete = nextAfter === undefined && after === 0 && search === undefined;
   const { count, isExact } = isComplete
@@ -146,6 +154,9 @@ async function listDeadLetters(
     partlySearched === undefined
       ? ""
       : `${formatDeadLetters(partlySearched)} could be searched only in part: longer than 16KiB, or with data that could not be decoded\n`;
+  const others = hasOthers
+    ? `${store} also holds live jobs, or dead letters of deleted queues: kqueuey message peek ${store} --state all\n`
+    : "";
   const more =
     nextAfter === undefined ? "" : `\nthere may be more: continue with --after ${nextAfter}\n`;
   print(context, options, {
@@ -157,8 +168,32 @@ async function listDeadLetters(
       nextAfter,
       partlySearched,
     },
-    text: `${head}\n${partly}${earlier}${renderDeadLetters(owner, messages, reasons)}${more}`,
+    text: `${head}\n${partly}${earlier}${others}${renderDeadLetters(owner, messages, reasons)}${more}`,
   });
+}
+
+/** Peeks at the dead letters, and reports whether it has skipped other messages of their store. */
+async function peekDeadLetters(
+  client: ClusterClient,
+  location: DeadLetterLocation,
+  query: Pick<Parameters<typeof peekMany>[2], "limit" | "after" | "search" | "signal">,
+): Promise<PeekedPage & { readonly hasOthers: boolean }> {
+  const { store, source } = location;
+  let hasOthers = false;
+  const filter = (message: PeekedMessage): boolean => {
+    const isDead = isDeadLetterAt(location, message);
+    hasOthers ||= !isDead;
+    return isDead;
+  };
+  // The cluster selects the dead letters of a source itself.
+  const selection =
+    source === undefined ? ({ state: "all", filter } as const) : ({ state: "dead" } as const);
+  const page = await peekMany(client, source ?? store, {
+    ...query,
+    ...selection,
+    bodyBytes: undefined,
+  });
+  return { ...page, hasOthers };
 }
 
 interface Reason {

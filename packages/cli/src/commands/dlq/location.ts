@@ -73,9 +73,10 @@ export function expandDeadLetterIds(
 /** Returns one of the dead letters that `dlq list` shows, with its failed attempts, or undefined for any other id. */
 export async function findDeadLetter(
   client: ClusterClient,
-  { store, source }: DeadLetterLocation,
+  location: DeadLetterLocation,
   query: { readonly id: string; readonly bodyBytes: number; readonly signal: AbortSignal },
 ): Promise<{ readonly message: PeekedMessage; readonly job: Explanation["job"] } | undefined> {
+  const { store } = location;
   const { id, ...options } = query;
   const { sequence, job } = await client.explainMessage(store, id, { signal: query.signal });
   if (sequence === undefined) return undefined;
@@ -87,9 +88,19 @@ export async function findDeadLetter(
     ...options,
   });
   const message = page.messages.find((each) => each.id === id.toLowerCase());
-  if (message === undefined) return undefined;
-  const isForeign = source !== undefined && (message.deadLetterSource ?? source) !== source;
-  return isForeign ? undefined : { message, job };
+  return message !== undefined && isDeadLetterAt(location, message) ? { message, job } : undefined;
+}
+
+/**
+ * Whether a message of the store is one of the location's dead letters. A dead-letter queue that the user has chosen
+ * may also hold live jobs, which have no source.
+ */
+export function isDeadLetterAt(
+  { store, source }: DeadLetterLocation,
+  message: PeekedMessage,
+): boolean {
+  if (ownerOfManagedQueue(store) !== undefined) return true;
+  return source === undefined ? sourceOf(message) !== undefined : sourceOf(message) === source;
 }
 
 /** Returns why a dead letter failed. */

@@ -17,7 +17,7 @@ const POLL_INTERVAL_MS = 500;
 const SKIPPED_ADVICE =
   " because of occupied slots in the destination: redrive again when those slots are free";
 const NO_SOURCE_ADVICE =
-  ": a message that was sent directly, or whose subscription no longer leads to a queue that you may send to, has no queue to return to, so name one with --to";
+  ": a message that was sent directly, or whose subscription no longer leads to a queue that you may send to, has no queue to return to, so name one with --to, which moves every message of this queue, including live jobs";
 
 /** Polls a task until it ends and prints the result. Exits with code 5 if it was incomplete or skipped messages. */
 export async function followTask(

@@ -96,7 +96,10 @@ async function peek(context: CliContext, queue: string, options: Options): Promi
   print(context, options, { json, text: renderPage(page, options) });
 }
 
-/** Peeks page by page until `limit` is reached. A page may be short or empty even when more messages follow. */
+/**
+ * Peeks page by page until `limit` messages have passed `filter`. A page may be short or empty even when more messages
+ * follow.
+ */
 export async function peekMany(
   client: ClusterClient,
   queue: string,
@@ -105,11 +108,12 @@ export async function peekMany(
     readonly limit: number;
     readonly after: number;
     readonly search?: string | undefined;
+    readonly filter?: (message: PeekedMessage) => boolean;
     readonly bodyBytes: number | undefined;
     readonly signal: AbortSignal;
   },
 ): Promise<PeekedPage> {
-  const { state, limit, search, bodyBytes, signal } = query;
+  const { state, limit, search, filter, bodyBytes, signal } = query;
   const messages: PeekedMessage[] = [];
   const options = {
     state,
@@ -120,14 +124,29 @@ export async function peekMany(
   let after = query.after;
   let partlySearched = 0;
   for (;;) {
-    const left = Math.min(PAGE_MAX, limit - messages.length);
-    const page = await client.peekMessages(queue, { ...options, after, limit: left });
+    const left = limit - messages.length;
+    // With a filter, a small page could take one call for each message that does not pass.
+    const size = filter === undefined ? Math.min(PAGE_MAX, left) : PAGE_MAX;
+    const read = await client.peekMessages(queue, { ...options, after, limit: size });
+    const page = filter === undefined ? read : firstOf(read, filter, left);
     messages.push(...page.messages);
     partlySearched += page.partlySearched ?? 0;
     if (page.nextAfter === undefined || messages.length >= limit)
       return { ...page, messages, ...(partlySearched > 0 && { partlySearched }) };
     after = page.nextAfter;
   }
+}
+
+/** Keeps the first `count` messages that pass. Messages of several partitions with one sequence number stay together. */
+function firstOf(
+  page: PeekedPage,
+  filter: (message: PeekedMessage) => boolean,
+  count: number,
+): PeekedPage {
+  const passed = page.messages.filter(filter);
+  const last = passed[count - 1]?.sequence ?? Number.POSITIVE_INFINITY;
+  const messages = passed.filter(({ sequence }) => sequence <= last);
+  return { ...page, messages, ...(messages.length < passed.length && { nextAfter: last }) };
 }
 
 function renderPage({ messages, nextAfter, queue }: PeekedPage, options: Options): string {

@@ -325,6 +325,8 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
     const source = view.sourceQueue;
     if (source !== undefined && !sources.has(source))
       sources.set(source, directory.nameAtLeader({ group, queueId: source }, context.signal));
+    // A worker can fail a live job with any text, so the reason counts only for the copy of a topic.
+    const subscribedQueue = read?.topic && subscribedQueueOf(view.failure);
     const publish = read?.topic?.followUp;
     const { bytes: secret } = this.#calls.secret.get();
     return {
@@ -340,8 +342,7 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
       receiveCount: view.receiveCount,
       groupId: read?.groupId,
       deduplicationId: read?.deduplicationId,
-      deadLetterSource:
-        source === undefined ? subscribedQueueOf(view.failure) : await sources.get(source),
+      deadLetterSource: source === undefined ? subscribedQueue : await sources.get(source),
       publishId: publish && messageId(secret, asQueueId(publish.queue), sequence(publish.sequence)),
       isLost: read === undefined,
       lastFailure: view.failure === "" ? undefined : view.failure,
