@@ -57,9 +57,33 @@ test("an option changes one part of a limit or retry policy and keeps the others
   expect(await set("--burst 7")).toMatchObject({ limit: { rate: { count: 600, burst: 7 } } });
   expect(await set("--rate 2/s")).toHaveProperty("limit", {
     inFlight: 9,
-    rate: { count: 2, perMs: 1_000, burst: 1 },
+    rate: { count: 2, perMs: 1_000, burst: 7 },
   });
   expect(await set("--rate off")).toHaveProperty("limit", { inFlight: 9 });
+});
+
+test.each([
+  ["--", "", ["limit"]],
+  ["--group-", "", ["groupLimit"]],
+  ["--group-", " --for-group big", ["groupOverrides", "big"]],
+])(
+  "%srate%s keeps a chosen burst, and replaces the default burst of the old rate",
+  async (prefix, group, path) => {
+    const { set, run } = await setUpQueue(`${prefix}rate 10/s`);
+    const burst = [...path, "rate", "burst"];
+    expect(await set(`${prefix}rate 2000/s${group}`)).toHaveProperty(burst, 100);
+    expect(await set(`${prefix}rate 10000/30d${group}`)).toHaveProperty(burst, 1);
+    await set(`${prefix}burst 10000${group}`);
+    expect(await set(`${prefix}rate 20000/30d${group}`)).toHaveProperty(burst, 10_000);
+    const lowering = `queue set q ${prefix}rate 5000/30d${group}`;
+    expect((await run(...lowering.split(" "))).out).toContain("kept the burst of 10,000");
+  },
+);
+
+test("a new override takes over the chosen burst of the group limit", async () => {
+  const { set } = await setUpQueue("--group-rate 10/s --group-burst 40");
+  const changed = await set("--for-group big --group-rate 50/s");
+  expect(changed).toHaveProperty("groupOverrides.big.rate.burst", 40);
 });
 
 test("an override starts from the group limit, and is changed or removed without touching the others", async () => {

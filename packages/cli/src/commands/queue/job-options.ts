@@ -9,6 +9,7 @@ import {
   JOB_SCALARS,
   mapScalars,
   parseRateText,
+  rateWithDefaults,
 } from "@kqueuey/contract";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
@@ -20,6 +21,7 @@ import {
   orOff,
   parseDuration,
 } from "../../args/values.ts";
+import { escapeControls, formatCount } from "../../render/table.ts";
 import { scalarIn, scalarOption } from "./scalar-options.ts";
 
 /** The parsed options of the compound job attributes. `scalarIn` reads the others. */
@@ -128,6 +130,27 @@ export function jobChangesOf(
   };
 }
 
+/** Returns a line for each burst that a new rate has kept, because it may be too large for a lower rate. */
+export function describeKeptBursts(
+  options: JobAttributeOptions,
+  { limit, groupLimit, groupOverrides }: JobAttributeChanges,
+): string {
+  const describe = (given: LimitOptions, merged: Limit | null | undefined, owner = ""): string => {
+    const kept = merged?.rate?.burst;
+    if (given.rate === undefined || given.burst !== undefined || kept === undefined) return "";
+    return `kept the burst of ${formatCount(kept)}${owner}; ${given.prefix}burst changes it\n`;
+  };
+  const group = groupLimitOf(options);
+  const ofOverrides = (options.forGroup ?? []).map((id) =>
+    describe(group, groupOverrides?.[id], ` for group ${escapeControls(id)}`),
+  );
+  return [
+    describe(queueLimitOf(options), limit),
+    describe(group, groupLimit, " per group"),
+    ...ofOverrides,
+  ].join("");
+}
+
 /** Returns the attributes that the options give a new queue. Only `attempts` is on by default, and needs its `off`. */
 export function newJobAttributesOf(options: JobAttributeOptions): JobAttributes {
   const changes = Object.entries(jobChangesOf(options, {}));
@@ -154,16 +177,22 @@ function hasRetryOptions(options: JobAttributeOptions): boolean {
   return (retryInitial ?? retryMax ?? retryFactor ?? retryJitter) !== undefined;
 }
 
-/** A new rate does not keep the old burst, which could be far too large for it. */
 function mergeLimit(options: LimitOptions, current: Limit = {}): Limit {
-  const { prefix, burst, rate = current.rate ?? OFF, inFlight = current.inFlight ?? OFF } = options;
-  if (burst !== undefined && rate === OFF) {
+  const { prefix, rate = current.rate ?? OFF, inFlight = current.inFlight ?? OFF } = options;
+  if (options.burst !== undefined && rate === OFF) {
     throw new UsageError(`${prefix}burst requires a rate, such as ${prefix}rate 10/s`);
   }
+  const burst = options.burst ?? chosenBurstOf(current);
   return {
     ...(inFlight === OFF ? {} : { inFlight }),
     ...(rate === OFF ? {} : { rate: burst === undefined ? rate : { ...rate, burst } }),
   };
+}
+
+/** Returns the burst unless it is the default of its rate. That default could throttle or defeat a new rate. */
+function chosenBurstOf({ rate }: Limit): number | undefined {
+  const isDefault = rate && rate.burst === rateWithDefaults({ ...rate, burst: undefined }).burst;
+  return isDefault === true ? undefined : rate?.burst;
 }
 
 function mergeRetry(

@@ -16,6 +16,7 @@ import {
 import { addYesOption, type ConfirmOptions, confirmRetention } from "./confirm.ts";
 import {
   addJobAttributeOptions,
+  describeKeptBursts,
   type JobAttributeOptions,
   jobChangesOf,
   needsCurrentAttributes,
@@ -114,7 +115,7 @@ async function setQueue(
     draining === undefined ? "" : `${draining}; kqueuey queue show ${name} shows the progress\n`;
   printChange(context, options, {
     json: { queue: name, changed: Object.keys(all) },
-    text: `changed queue ${name}\n${progress}`,
+    text: `changed queue ${name}\n${describeKeptBursts(options, all)}${progress}`,
     unchanged:
       hasSameFields(before, after, ["attributes", "raftGroup"]) &&
       `queue ${name} already has these attributes\n${progress}`,
