@@ -110,30 +110,23 @@ test("a queue is not moved to its own SQS URL", async () => {
   expect(mover.output).toContain("the source and the target are the same");
 });
 
-const MARKED = { "kqueuey.bodyEncoding": "base64" };
+test("a move from the SQS URL of a KQueuey queue is refused, and the advised source keeps the job's options", async () => {
+  const node = (await sharedCluster()).url(1);
+  await using client = createClient({ endpoints: [node] });
+  for (const name of ["source", "target"]) await client.createQueue(name);
+  await client.queue("source").send({ body: "job", priority: "high", slot: "doc-7" });
+  const args = ["move", `${node}/000000000000/source`, "target", "--endpoint", node];
+  const refused = new Program(args, { env: { AWS_PROFILE: "", ...ENV } });
+  onTestFinished(() => refused.kill());
+  expect((await refused.ended()).code).toBe(2);
+  expect(refused.output).toContain(`name the source as source with --endpoint ${node}`);
+  expect((await client.peekMessages("source")).messages).toMatchObject([{ attempts: 0 }]);
 
-test.for([
-  ["binary", Buffer.of(0xff, 0, 0xfe), {}],
-  ["marked-json", Buffer.from('{"a":1}'), MARKED],
-  ["marked-base64", Buffer.from("dGV4dA=="), MARKED],
-  ["marked-word", Buffer.from("done"), MARKED],
-] as const)(
-  "a %s body keeps its bytes when it is moved from the SQS URL of a KQueuey queue",
-  async ([name, body, attributes]) => {
-    const node = (await sharedCluster()).url(1);
-    await using client = createClient({ endpoints: [node] });
-    const target = `${name}-target`;
-    await client.createQueue(name);
-    await client.createQueue(target);
-    await client.queue(name).send({ body, attributes });
-    const args = ["move", `${node}/000000000000/${name}`, target, "--endpoint", node];
-    const mover = new Program(args, { env: { AWS_PROFILE: "", ...ENV } });
-    onTestFinished(() => mover.kill());
-    const [moved] = await client.queue(target).receive({ waitMs: 20_000 });
-    expect(Array.from(moved?.body ?? [])).toEqual([...body]);
-    expect(Object.keys(moved?.attributes ?? {})).toEqual(Object.keys(attributes));
-  },
-);
+  await run(["move", "source", "target", "--endpoint", node]);
+  expect((await client.peekMessages("target")).messages).toMatchObject([
+    { job: { priority: "high", slot: "doc-7" } },
+  ]);
+});
 
 /** Starts moto, and creates the queue on both sides. */
 async function setUp(skip: TestContext["skip"], queue: string) {

@@ -1,9 +1,8 @@
-/** Tests parents and children with a real node, in `kqueuey work` and in a move from an SQS URL. */
+/** Tests parents and children with a real node and `kqueuey work`. */
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, test } from "vitest";
 import { shareCluster } from "../harness/fixture.ts";
-import { Program } from "../harness/node-process.ts";
 import { until } from "../harness/until.ts";
 import { prepareWork } from "./work-fixture.ts";
 
@@ -58,26 +57,4 @@ test("a job of a batch passes its place to a follow-up message, and the parent g
     ["second", true],
     ["parent", COUNTS],
   ]);
-});
-
-test("a move from the SQS URL of a queue refuses a child, which would otherwise count as done", async () => {
-  const running = await cluster();
-  const { client, queue, folder } = await prepareWork(running, { attempts: 5 });
-  const { messageId } = await client.fanOut({
-    parent: { queue, body: "parent", key: "k" },
-    children: [{ queue, body: "child" }],
-  });
-  const source = `${running.url(1)}/000000000000/${queue.name}`;
-  const move = new Program(["move", source, join(folder, "moved.jsonl")], {
-    env: {
-      AWS_ACCESS_KEY_ID: "fake",
-      AWS_SECRET_ACCESS_KEY: "fake",
-      AWS_REGION: "us-east-1",
-      AWS_EC2_METADATA_DISABLED: "true",
-    },
-  });
-  onTestFinished(() => move.kill());
-  await until(() => move.output.includes("is a child, and a move would"), { what: "the refusal" });
-  expect((await queue.result(messageId)).children).toMatchObject({ pending: 1 });
-  expect((await client.describeQueue(queue.name)).available).toBe(1);
 });

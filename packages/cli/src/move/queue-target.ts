@@ -6,13 +6,11 @@ import { randomInt, randomUUID } from "node:crypto";
 import type { ImportedMessage, ImportResult } from "@kqueuey/client";
 import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { ClusterQueue } from "./cluster-queue.ts";
-import { batchesOf, delayOf, keyOf, type MovedMessage, timeToLiveOf } from "./message.ts";
+import { batchesOf, delayOf, type MovedMessage, timeToLiveOf } from "./message.ts";
 import type { QueueTraits, SideDeps, Target } from "./sides.ts";
 
 /** Half of a request is left for trace headers, keys and options. */
 const BATCH_LIMITS = { bytes: RELAXED_LIMITS.batchBytes.max / 2, onePerGroup: false };
-/** The number of its first copies by which the target recognises a loop. */
-const COPIES_MAX = 1_000;
 const CONFLICT = "not known to be newer than the message in the target's slot";
 const UNIQUE_CONFLICT = "blocked by the message in the target's slot";
 
@@ -20,12 +18,10 @@ const UNIQUE_CONFLICT = "blocked by the message in the target's slot";
 export class QueueTarget implements Target {
   readonly identity: string;
   readonly stableIdentity: string;
-  readonly urls: readonly string[];
   readonly traits: QueueTraits;
   readonly batchMax: number = RELAXED_LIMITS.batchEntries.max;
   readonly #queue: ClusterQueue;
   readonly #outcomes = new WeakMap<MovedMessage, string>();
-  readonly #copies = new Set<string>();
   /** Messages with a slot but without an order are numbered as they are read. */
   readonly #ownSource = randomInt(2 ** 48 - 1);
   #ownSequence = 0;
@@ -33,7 +29,6 @@ export class QueueTarget implements Target {
   constructor(queue: ClusterQueue, deps: SideDeps) {
     this.identity = queue.identity;
     this.stableIdentity = queue.stableIdentity;
-    this.urls = queue.urls;
     this.traits = queue.traits;
     this.#queue = queue;
     if (queue.description.pausedAtMs !== undefined)
@@ -74,14 +69,10 @@ export class QueueTarget implements Target {
     return message.content.replace === false ? UNIQUE_CONFLICT : CONFLICT;
   }
 
-  hasCreated({ key }: MovedMessage): boolean {
-    return this.#copies.has(key);
-  }
-
   async #import(batch: readonly MovedMessage[]): Promise<void> {
     const { client, name } = this.#queue;
     const results = await client.importMessages(name, this.#convert(batch));
-    for (const [at, result] of results.entries()) this.#record(batch[at], result);
+    for (const [at, { outcome }] of results.entries()) this.#record(batch[at], outcome);
   }
 
   async #send(batch: readonly MovedMessage[]): Promise<void> {
@@ -96,10 +87,7 @@ export class QueueTarget implements Target {
     const { failures, ids = [] } = await client.queue(name).sendBatch(messages, options);
     for (const [at, each] of ids.entries())
       if (each !== undefined)
-        this.#record(batch[at], {
-          outcome: each.duplicate === true ? "duplicate" : "stored",
-          id: each.messageId,
-        });
+        this.#record(batch[at], each.duplicate === true ? "duplicate" : "stored");
     const failure = failures.find(({ error }) => error.code !== "CANCELLED") ?? failures[0];
     if (failure !== undefined) {
       const { code, message } = failure.error;
@@ -110,10 +98,8 @@ export class QueueTarget implements Target {
     }
   }
 
-  #record(message: MovedMessage | undefined, { outcome, id }: ImportResult): void {
+  #record(message: MovedMessage | undefined, outcome: ImportResult["outcome"]): void {
     if (message !== undefined) this.#outcomes.set(message, outcome);
-    if (outcome === "stored" && id !== undefined && this.#copies.size < COPIES_MAX)
-      this.#copies.add(keyOf(id, this.#queue.name));
   }
 
   #convert(batch: readonly MovedMessage[]): ImportedMessage[] {

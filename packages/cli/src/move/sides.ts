@@ -11,8 +11,6 @@ export interface QueueTraits {
 interface Side {
   /** Equal for two sides that are the same queue or file. */
   readonly identity: string;
-  /** For a KQueuey queue, its name after the address of each node, which is its SQS URL without the account. */
-  readonly urls?: readonly string[];
   /** Undefined for a file. */
   readonly traits: QueueTraits | undefined;
 }
@@ -41,6 +39,8 @@ export interface Remainder {
 
 /** The side from which messages are taken. */
 export interface Source extends Side {
+  /** For a KQueuey queue, its name after the address of each node, which is its SQS URL without the account. */
+  readonly urls?: readonly string[];
   /** Tells the source its target, before any other call. */
   prepare?(target: Target): Promise<void>;
   /** Lists the messages without changing anything. It is absent if the source cannot do that. */

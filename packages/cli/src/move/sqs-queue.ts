@@ -2,6 +2,7 @@
 import {
   GetQueueAttributesCommand,
   type GetQueueAttributesResult,
+  type QueueAttributeName,
   SQSClient,
   SQSServiceException,
 } from "@aws-sdk/client-sqs";
@@ -10,6 +11,7 @@ import {
   errorMessage,
   isRecord,
   KQueueyError,
+  PARTITIONS_ATTRIBUTE,
   STRICT_LIMITS,
 } from "@kqueuey/contract";
 import { describeCounts, type QueueTraits, type Remainder, type SideDeps } from "./sides.ts";
@@ -107,6 +109,17 @@ export async function readAttributes({
   const { Attributes } = await client.send(command).catch(explainFor(url));
   if (Attributes !== undefined) return Attributes;
   throw new KQueueyError("INVALID_ARGUMENT", `${url} is not the URL of an SQS queue`);
+}
+
+/** Asks for an attribute that every queue of KQueuey has. Other servers refuse its name or ignore it. */
+export async function isServedByKQueuey({ url, client }: SqsQueue): Promise<boolean> {
+  // The SDK's type has only Amazon's names.
+  const name = PARTITIONS_ATTRIBUTE.sqs as QueueAttributeName;
+  const command = new GetQueueAttributesCommand({ QueueUrl: url, AttributeNames: [name] });
+  return client.send(command).then(
+    ({ Attributes }) => Attributes?.[name] !== undefined,
+    (error: unknown) => (codeOf(error) === "INVALID_ARGUMENT" ? false : explainFor(url)(error)),
+  );
 }
 
 /** Returns the approximate number of messages in a queue, in total and by state. */

@@ -9,20 +9,22 @@ import {
   ChangeMessageVisibilityBatchCommand,
   DeleteMessageBatchCommand,
   type Message,
-  type MessageSystemAttributeName,
   ReceiveMessageCommand,
 } from "@aws-sdk/client-sqs";
-import {
-  BODY_ENCODING_ATTRIBUTE,
-  FAN_IN_RECEIVE_ATTRIBUTES,
-  KQueueyError,
-  STRICT_LIMITS,
-} from "@kqueuey/contract";
+import { KQueueyError, STRICT_LIMITS } from "@kqueuey/contract";
+import { UsageError } from "../args/usage-error.ts";
 import type { CliContext } from "../environment.ts";
 import { keyOf, type MovedMessage, sizeOf } from "./message.ts";
 import type { QueueTraits, ReadOptions, Remainder, SideDeps, Source } from "./sides.ts";
 import { callConcurrently, retryEntries, splitIntoCalls } from "./sqs-batches.ts";
-import { countsOf, explainFor, openSqsQueue, readAttributes, type SqsQueue } from "./sqs-queue.ts";
+import {
+  countsOf,
+  explainFor,
+  isServedByKQueuey,
+  openSqsQueue,
+  readAttributes,
+  type SqsQueue,
+} from "./sqs-queue.ts";
 import { describeRedrive } from "./sqs-redrive.ts";
 
 interface SqsSourceDeps extends SideDeps {
@@ -40,11 +42,6 @@ const READ_BYTES_MAX = 16 * 1_048_576;
 const CONCURRENT_RECEIVES_MAX = 20;
 const RECEIVE_MESSAGES_MAX = STRICT_LIMITS.receiveMessages.max;
 
-type SystemNames = MessageSystemAttributeName[];
-
-/** KQueuey leaves its own system attributes out of "All". The SDK's type has only Amazon's names. */
-const WITH_OWN_ATTRIBUTES: SystemNames = ["All", "kqueuey.*" as MessageSystemAttributeName];
-
 /** Takes the messages of an SQS queue. */
 export class SqsSource implements Source {
   readonly identity: string;
@@ -54,7 +51,6 @@ export class SqsSource implements Source {
   readonly #visibilitySeconds: number;
   /** The messages that the move has in flight, by key. A message that arrives twice keeps its latest receipt. */
   readonly #held = new Map<string, MovedMessage>();
-  #systemNames: SystemNames | undefined;
   #renewalTimer: NodeJS.Timeout | undefined;
   #renewal: Promise<void> | undefined;
   /** The monotonic time since which every count has been 0 and no read has returned a message. */
@@ -69,8 +65,17 @@ export class SqsSource implements Source {
     this.#visibilitySeconds = Math.min(max, Math.max(min, queue.visibilitySeconds));
   }
 
+  /** Refuses a queue of KQueuey, whose messages would lose their priorities, slots, times to live and parents. */
   static async open(url: string, deps: SqsSourceDeps): Promise<SqsSource> {
-    return new SqsSource(await openSqsQueue(url, deps), deps);
+    const queue = await openSqsQueue(url, deps);
+    if (await isServedByKQueuey(queue)) {
+      const endpoint = url.replace(/(?<=[^/])(\/[^/]+){1,2}\/?$/, "");
+      throw new UsageError(
+        `${url} is a KQueuey queue, whose job options the SQS API does not show: ` +
+          `name the source as ${queue.name} with --endpoint ${endpoint}, or as CONTEXT:${queue.name} after kqueuey context add`,
+      );
+    }
+    return new SqsSource(queue, deps);
   }
 
   async remainder(): Promise<Remainder> {
@@ -149,25 +154,7 @@ export class SqsSource implements Source {
     }
   }
 
-  /** The first receive finds out whether the server accepts a request for KQueuey's own system attributes. */
   async #receive(count: number, waitSeconds: number): Promise<MovedMessage[]> {
-    if (this.#systemNames !== undefined)
-      return this.#receiveWith(this.#systemNames, count, waitSeconds);
-    let names = WITH_OWN_ATTRIBUTES;
-    const messages = await this.#receiveWith(names, count, waitSeconds).catch((error: unknown) => {
-      if (!KQueueyError.is(error) || error.code !== "INVALID_ARGUMENT") throw error;
-      names = ["All"];
-      return this.#receiveWith(names, count, waitSeconds);
-    });
-    this.#systemNames = names;
-    return messages;
-  }
-
-  async #receiveWith(
-    names: SystemNames,
-    count: number,
-    waitSeconds: number,
-  ): Promise<MovedMessage[]> {
     const { client, url } = this.#queue;
     const command = new ReceiveMessageCommand({
       QueueUrl: url,
@@ -175,7 +162,7 @@ export class SqsSource implements Source {
       VisibilityTimeout: this.#visibilitySeconds,
       WaitTimeSeconds: waitSeconds,
       MessageAttributeNames: ["All"],
-      MessageSystemAttributeNames: names,
+      MessageSystemAttributeNames: ["All"],
       // Some SQS-compatible servers know only this name of the parameter.
       AttributeNames: ["All"],
     });
@@ -219,10 +206,7 @@ export class SqsSource implements Source {
     const { url } = this.#queue;
     if (id === undefined || handle === undefined || body === undefined)
       throw new KQueueyError("INVALID_MESSAGE", `${url} has returned an incomplete message`);
-    // Only a node sets the system attribute. A producer can set the message attribute of that name on any body.
-    const isEncoded = system !== undefined && BODY_ENCODING_ATTRIBUTE in system;
-    const { [BODY_ENCODING_ATTRIBUTE]: _, ...others } = message.MessageAttributes ?? {};
-    const attributes = Object.entries(isEncoded ? others : (message.MessageAttributes ?? {})).map(
+    const attributes = Object.entries(message.MessageAttributes ?? {}).map(
       ([name, { DataType: type = "String", BinaryValue, StringValue = "" }]) =>
         [name, { type, value: BinaryValue ?? StringValue }] as const,
     );
@@ -234,21 +218,14 @@ export class SqsSource implements Source {
       isFifo: this.traits.isFifo,
       dueAtMs: undefined,
       expiresAtMs: undefined,
-      fanInRole: roleOf(system ?? {}),
       content: {
-        body: Buffer.from(body, isEncoded ? "base64" : "utf8"),
+        body: Buffer.from(body),
         attributes: Object.fromEntries(attributes),
         traceHeader: system?.AWSTraceHeader,
         groupId: system?.MessageGroupId,
       },
     };
   }
-}
-
-/** The URL may belong to a KQueuey cluster, where deleting a moved child would count it as done. */
-function roleOf(system: object): MovedMessage["fanInRole"] {
-  if (FAN_IN_RECEIVE_ATTRIBUTES.hasParent in system) return "child";
-  return FAN_IN_RECEIVE_ATTRIBUTES.total in system ? "parent" : undefined;
 }
 
 function bytesOf(messages: readonly MovedMessage[]): number {

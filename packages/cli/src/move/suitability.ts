@@ -8,8 +8,7 @@ const LOSES_ORDER = "a standard queue would not keep its order: use a FIFO queue
 /** Returns why nothing can be moved between two sides, or undefined. */
 export function whyIncompatible(source: Source, target: Target): string | undefined {
   const [from, to] = [source.traits, target.traits];
-  if (isSame(source, target) || isSame(target, source))
-    return "the source and the target are the same";
+  if (isSame(source, target)) return "the source and the target are the same";
   if (to?.isFifo === true && to.delayMs > 0)
     return "the target is a FIFO queue with a delay, which would postpone every message: remove the delay during the move";
   if (from === undefined || to === undefined) return undefined;
@@ -44,9 +43,9 @@ export function findUnfit(messages: readonly MovedMessage[], target: Target): st
   return undefined;
 }
 
-function isSame({ identity }: Source | Target, other: Source | Target): boolean {
+function isSame(source: Source, { identity }: Target): boolean {
   const withoutAccount = identity.replace(/\/[^/]+(?=\/[^/]+$)/, "");
-  return identity === other.identity || other.urls?.includes(withoutAccount) === true;
+  return identity === source.identity || source.urls?.includes(withoutAccount) === true;
 }
 
 function whyUnfit(message: MovedMessage, { traits }: Target, nowMs: number): string | undefined {

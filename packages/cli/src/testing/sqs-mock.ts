@@ -3,6 +3,7 @@ import { createHash, randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
+import { PARTITIONS_ATTRIBUTE } from "@kqueuey/contract";
 import { onTestFinished } from "vitest";
 
 interface Entry {
@@ -32,7 +33,7 @@ export class SqsMock {
   /** The only path at which the server responds. */
   apiPath = "/";
   attributes: Record<string, string> = {};
-  /** Whether a request fails if it asks for KQueuey's own system attributes. */
+  /** Whether a request fails if it asks for KQueuey's own attributes. */
   refusesUnknownNames = false;
   /** The length of the queue `failed`, which does not exist if this is undefined. */
   deadLetters: number | undefined;
@@ -51,7 +52,7 @@ export class SqsMock {
       const action = String(request.headers["x-amz-target"]).replace("AmazonSQS.", "");
       void text(request).then(async (body) => {
         await mock.beforeCall(action);
-        if (mock.refusesUnknownNames && body.includes("kqueuey.*")) {
+        if (mock.refusesUnknownNames && body.includes(PARTITIONS_ATTRIBUTE.sqs)) {
           response.writeHead(400).end('{"__type":"com.amazonaws.sqs#InvalidAttributeName"}');
           return;
         }

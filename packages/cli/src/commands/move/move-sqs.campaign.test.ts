@@ -39,10 +39,17 @@ function requireOverlap(...actions: string[]): SqsMock["beforeCall"] {
   };
 }
 
-test("a source that refuses the names of KQueuey's own attributes is moved without them", async () => {
+test("a source that refuses the names of KQueuey's own attributes is moved", async () => {
   const { source, target, bodies, move } = await startQueues(3);
   source.refusesUnknownNames = true;
   expect([(await move()).code, target.bodies]).toEqual([0, bodies]);
+});
+
+test("a source that has KQueuey's own attributes is refused before any receive", async () => {
+  const { source, move } = await startQueues(3);
+  source.attributes = { Partitions: "1" };
+  expect(await move()).toMatchObject({ code: 2, err: expect.stringContaining("CONTEXT:orders") });
+  expect(source.inFlightMax).toBe(0);
 });
 
 describe("the end of a move from SQS", () => {
