@@ -3,7 +3,7 @@
  * published package does not have this entry point.
  */
 export { describeChildCounts, describeFailedChildren } from "./admin/child-progress.ts";
-export type { ClusterReader } from "./admin/cluster-reader.ts";
+export { type ClusterReader, readSubscriptions } from "./admin/cluster-reader.ts";
 export {
   type Amount,
   amountIn,

@@ -1,6 +1,7 @@
 /** Reads the lists of topics and subscriptions page by page. */
 import type { ClusterClient, Subscription, TopicSummary } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
+import { ignoreUnlessCancelled } from "./queue-stats.ts";
 
 /** Yields the topics whose names start with the prefix. */
 export async function* topicsOf(
@@ -32,6 +33,18 @@ export async function subscriptionsOf(
     after = page.nextAfter;
   } while (after !== undefined);
   return subscriptions;
+}
+
+/** Repeating a subscription makes it keep its copies, but only at feature level 10 and with the right to change it. */
+export async function isDropping(
+  client: ClusterClient,
+  topic: string,
+  queue: string,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const description = await client.describeTopic(topic, { signal }).catch(ignoreUnlessCancelled);
+  const found = description?.subscriptions.find((each) => each.queue === queue && !each.isDraining);
+  return found?.keepsCopies === false;
 }
 
 /** A rejection handler that returns undefined for a topic that does not exist. */

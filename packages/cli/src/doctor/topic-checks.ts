@@ -1,5 +1,7 @@
 /** The checks of `kqueuey doctor` that look for backlogs, dropped copies, and queues that cannot take their copies. */
 import type { ClusterClient, TopicDescription, TopicSummary } from "@kqueuey/client";
+import { readerOf } from "@kqueuey/client/internal";
+import { readSubscriptions } from "@kqueuey/client/shared";
 import {
   diagnoseSubscription,
   diagnoseTopic,
@@ -11,7 +13,7 @@ import { ignoreMissingTopic, topicsOf } from "../cluster/topic-lists.ts";
 import { formatShortDuration } from "../render/progress.ts";
 import { formatCount } from "../render/table.ts";
 import { encryptionFindings } from "./encryption-checks.ts";
-import type { Finding } from "./finding.ts";
+import { type Finding, formatNames } from "./finding.ts";
 
 type Clock = Parameters<typeof diagnoseTopic>[1];
 
@@ -65,6 +67,32 @@ export async function checkTopics(
   if (more > 0) warnings.push(warning(`more problems with topics: ${formatCount(more)}`, NEXT));
   const descriptions = [...described.values()].filter((each) => each !== undefined);
   return [...warnings, ...encryptionFindings("topics", descriptions), ...notes];
+}
+
+/**
+ * Names the subscriptions that drop undeliverable copies, as all did before release 2.0.0. It is a note, because those
+ * of the SNS API are meant to. If the subscriptions cannot be listed, other checks report the cause.
+ */
+export async function checkDroppingSubscriptions(
+  client: ClusterClient,
+  signal: AbortSignal,
+): Promise<readonly Finding[]> {
+  const names: string[] = [];
+  const topics = new Set<string>();
+  try {
+    for await (const { topic, queue, keepsCopies } of readSubscriptions(readerOf(client, signal))) {
+      if (keepsCopies) continue;
+      names.push(`${queue} of topic ${topic}`);
+      topics.add(topic);
+    }
+  } catch {
+    // The note still names the subscriptions that have been read.
+  }
+  const [first] = topics;
+  if (first === undefined) return [];
+  const what = `these subscriptions drop the copies that no queue can take: ${formatNames(names)}`;
+  const next = `unless an SNS application expects that, renew them with kqueuey apply, or with the commands from kqueuey topic show ${topics.size === 1 ? first : "TOPIC"}`;
+  return [{ severity: "ok", where: "topics", what, next }];
 }
 
 /** Finds the backlogs and drops that only the nodes' metrics show, because a deleted topic has no description. */

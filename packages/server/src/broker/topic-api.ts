@@ -158,6 +158,12 @@ export interface SubscriberRights {
 /** Selects a subscription that is to be changed. */
 export type SubscriptionTarget = SubscriptionSelector & { readonly rights?: SubscriberRights };
 
+/** The option of `changeSubscription` that only a starting node uses. */
+export interface SubscriptionRenewal {
+  /** Makes a subscription from before feature level 10 keep its copies, if the cluster has reached that level. */
+  readonly renews?: true;
+}
+
 /** The options of `subscribe`. Only a new subscription takes `extra`, and an existing one keeps its own. */
 export interface SubscribeOptions extends SubscriptionChanges {
   readonly queue: string;
@@ -239,7 +245,7 @@ export interface TopicApi {
   changeSubscription(
     context: CallContext,
     topic: string,
-    options: SubscriptionTarget & SubscriptionChanges,
+    options: SubscriptionTarget & SubscriptionChanges & SubscriptionRenewal,
   ): Promise<void>;
   /** Removes a subscription. Its waiting copies are still delivered. Returns false if there was no subscription. */
   unsubscribe(context: CallContext, topic: string, target: SubscriptionTarget): Promise<boolean>;

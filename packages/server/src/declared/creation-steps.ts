@@ -1,6 +1,6 @@
 /**
  * The steps that create the missing queues, schedules, topics and subscriptions of a declared file. A starting node and
- * the test cluster run the same steps. No step changes anything that exists.
+ * the test cluster run the same steps. No step changes a setting of anything that exists.
  */
 
 import { type ErrorCode, FIFO_DEFAULTS, isFifoQueueName, KQueueyError } from "@kqueuey/contract";
@@ -25,6 +25,7 @@ export interface CreationDeps {
     | "listTopics"
     | "describeQueue"
     | "describeSubscription"
+    | "changeSubscription"
     | "subscribe"
   >;
   readonly context: CallContext;
@@ -110,7 +111,8 @@ async function subscribe(
 ): Promise<boolean> {
   // Even with equal settings, subscribing again would give a client's subscription the node's right to the queue.
   try {
-    await broker.describeSubscription(context, topic, { queue });
+    const { keepsCopies } = await broker.describeSubscription(context, topic, { queue });
+    if (!keepsCopies) await broker.changeSubscription(context, topic, { queue, renews: true });
     return false;
   } catch (error) {
     if (!KQueueyError.is(error) || error.code !== "SUBSCRIPTION_NOT_FOUND") throw error;

@@ -1,9 +1,10 @@
 /**
  * Creates the declared queues, schedules, topics and subscriptions that do not exist, when a node starts.
  *
- * It never changes what exists, so a node with an old file cannot undo a change, and any number of nodes may run it at
- * once. It calls the broker without authorization, because the operator of the node supplied the file. It retries after
- * every error, since even a rejection can end, for example when an operator creates a missing queue.
+ * It never changes the settings of what exists, so a node with an old file cannot undo a change, and any number of
+ * nodes may run it at once. It calls the broker without authorization, because the operator of the node supplied the
+ * file. It retries after every error, since even a rejection can end, for example when an operator creates a missing
+ * queue.
  *
  * One queue must not keep the node from serving all others. A step that is rejected, or that fails for too long, is
  * therefore put aside: the node becomes ready with a condition, and retries the step in the background.

@@ -79,7 +79,7 @@ async function apply(context: CliContext, path: string, options: Options): Promi
   const declarations = readDeclarations(file, () => bytes);
   const work = await withClient(context, options, async (client) => {
     const { signal } = context;
-    const warn = (text: string): void => context.err(`warning: ${escapeControls(text)}\n`);
+    const warn = warnerOf(context);
     const deletions = prune
       ? await planDeletions({ client, signal }, declarations, warn)
       : undefined;
@@ -94,6 +94,11 @@ async function apply(context: CliContext, path: string, options: Options): Promi
   });
   const text = dryRun ? renderPlan(work, "dry run") : renderTotals(work, false);
   print(context, options, { json: { dryRun, results: resultsOf(work) }, text });
+}
+
+/** Returns a function that prints a warning. */
+export function warnerOf(context: CliContext): (text: string) => void {
+  return (text) => context.err(`warning: ${escapeControls(text)}\n`);
 }
 
 function withoutLeftoverWarnings(step: Step): Step {
@@ -136,7 +141,7 @@ async function runPlan(
     const outcome =
       planned.outcome === "unchanged"
         ? planned.outcome
-        : await planned.run().catch(namingLine(file, planned.line));
+        : await planned.run(warnerOf(context)).catch(namingLine(file, planned.line));
     const step = { ...planned, outcome, changes: outcome === "unchanged" ? [] : planned.changes };
     steps.push(step);
     // Each step is printed at once, so that the output also shows how far a failed command got.

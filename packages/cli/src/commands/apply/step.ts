@@ -28,8 +28,11 @@ export interface Step extends Subject {
   /** For a new queue or topic, these are the differences from the defaults. */
   readonly changes: readonly Change[];
   readonly warnings?: readonly Warning[] | undefined;
-  /** Makes the change. The outcome differs from the planned one if another client made a change in the meantime. */
-  run(): Promise<Outcome>;
+  /**
+   * Makes the change, and passes to `warn` what it could not change. The outcome differs from the planned one if another
+   * client made a change in the meantime.
+   */
+  run(warn: (text: string) => void): Promise<Outcome>;
 }
 
 /** The steps for one queue or topic, and what the cluster would reject. */

@@ -1,16 +1,23 @@
 /** Compares a declared topic and its subscriptions with a cluster, without changing it. */
-import type { ClusterClient, TopicAttributes, TopicDescription } from "@kqueuey/client";
-import { isFifoQueueName } from "@kqueuey/contract";
+import type {
+  ClusterClient,
+  SubscriptionDescription,
+  TopicAttributes,
+  TopicDescription,
+} from "@kqueuey/client";
+import { isFifoQueueName, KQueueyError } from "@kqueuey/contract";
 import type { DeclaredTopic } from "@kqueuey/server";
-import { ignoreMissingTopic } from "../../cluster/topic-lists.ts";
-import { subscriptionPairs, topicAttributePairs } from "../../render/topics.ts";
-import { compare, type Plan, type Step } from "./step.ts";
+import { ignoreMissingTopic, isDropping } from "../../cluster/topic-lists.ts";
+import { STILL_DROPS, subscriptionPairs, topicAttributePairs } from "../../render/topics.ts";
+import { type Change, compare, type Outcome, type Plan, type Step, subjectOf } from "./step.ts";
 import { undeclaredSubscriptions } from "./warnings.ts";
 
 const FIFO_DEFAULTS: TopicAttributes = {
   deduplicationScope: "topic",
   contentBasedDeduplication: false,
 };
+
+const RENEWAL: Change = { setting: "undeliverable copies", from: "dropped", to: "kept" };
 
 /** Returns the steps for one topic, and the reasons why the existing topic cannot take the declared settings. */
 export async function planTopic(
@@ -42,22 +49,42 @@ export async function planTopic(
       return "updated";
     },
   };
-  const ofSubscriptions = declared.subscriptions.map(({ queue, line: at, settings }): Step => {
-    const stored = existing.get(queue);
-    return {
-      topic,
-      subscription: queue,
-      line: at,
-      ...compare(
-        stored !== undefined,
-        stored === undefined ? [] : subscriptionPairs(stored),
-        subscriptionPairs(settings),
-      ),
-      run: async () =>
-        (await client.topic(topic).subscribe(queue, { signal, ...settings })).outcome,
-    };
-  });
+  const ofSubscriptions = declared.subscriptions.map((each) =>
+    planSubscription(client, { topic, ...each }, existing.get(each.queue), signal),
+  );
   return { steps: [own, ...ofSubscriptions], problems: conflictsOf(declared, current) };
+}
+
+/** A declared subscription keeps its copies, so one that drops them is renewed even if its settings are equal. */
+function planSubscription(
+  client: ClusterClient,
+  { topic, queue, line, settings }: DeclaredTopic["subscriptions"][number] & { topic: string },
+  stored: SubscriptionDescription | undefined,
+  signal: AbortSignal,
+): Step {
+  const subject = { topic, subscription: queue };
+  const before = stored === undefined ? [] : subscriptionPairs(stored);
+  const plan = compare(stored !== undefined, before, subscriptionPairs(settings));
+  const subscribe = async (): Promise<Outcome> =>
+    (await client.topic(topic).subscribe(queue, { signal, ...settings })).outcome;
+  if (stored?.keepsCopies !== false) return { ...subject, line, ...plan, run: subscribe };
+  return {
+    ...subject,
+    line,
+    outcome: "updated",
+    changes: [...plan.changes, RENEWAL],
+    run: async (warn) => {
+      const outcome = await subscribe().catch((error: unknown) => {
+        // A key without the right to subscribe may still apply a file whose subscriptions are unchanged.
+        const isDenied = KQueueyError.is(error) && error.code === "ACCESS_DENIED";
+        if (isDenied && plan.outcome === "unchanged") return plan.outcome;
+        throw error;
+      });
+      if (await isDropping(client, topic, queue, signal))
+        warn(`the ${subjectOf(subject)} ${STILL_DROPS}`);
+      return outcome;
+    },
+  };
 }
 
 function conflictsOf(

@@ -6,7 +6,7 @@ import { errorMessage, isShorterRetention, KQueueyError } from "@kqueuey/contrac
 import { type DeclaredQueue, readDeclarations } from "@kqueuey/server";
 import type { CliContext } from "../../environment.ts";
 import { escapeControls } from "../../render/table.ts";
-import { renderStep } from "./apply.ts";
+import { renderStep, warnerOf } from "./apply.ts";
 import { readEach, unlessMissing } from "./inventory.ts";
 import { namingLine, planApply } from "./plan.ts";
 
@@ -54,10 +54,11 @@ async function handle(
     if (typeof contents === "string") throw new Error(contents);
     const declared = readDeclarations(file, () => contents);
     const queues = await readEach(declared.queues, (queue) => keepingData(context, client, queue));
+    const warn = warnerOf(context);
     for (const step of await planApply(client, { ...declared, queues }, context.signal)) {
-      for (const { text } of step.warnings ?? []) context.err(`warning: ${escapeControls(text)}\n`);
+      for (const { text } of step.warnings ?? []) warn(text);
       if (step.outcome === "unchanged") continue;
-      const outcome = await step.run().catch(namingLine(file, step.line));
+      const outcome = await step.run(warn).catch(namingLine(file, step.line));
       context.err(renderStep({ ...step, outcome }, false));
     }
   } catch (error) {

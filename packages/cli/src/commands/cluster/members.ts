@@ -22,6 +22,7 @@ import { contextFolderOf } from "../../contexts/ca-file.ts";
 import { learnMembers } from "../../contexts/learn-members.ts";
 import { targetOf } from "../../contexts/target.ts";
 import { checkDefaultRetention } from "../../doctor/retention-checks.ts";
+import { checkDroppingSubscriptions } from "../../doctor/topic-checks.ts";
 import type { CliContext } from "../../environment.ts";
 import { shellWord } from "../../render/shell-word.ts";
 import { formatTime } from "../../render/table.ts";
@@ -170,9 +171,15 @@ export function addClusterUpgrade(parent: Command, context: CliContext): void {
       const before = await readMembers(context, options);
       const { level } = await adminFor(context, options).upgradeCluster({ signal: context.signal });
       const notes = await withClient(context, options, (client) =>
-        checkDefaultRetention(client, context.signal),
+        Promise.all([
+          checkDefaultRetention(client, context.signal),
+          checkDroppingSubscriptions(client, context.signal),
+        ]),
       ).catch(() => []);
-      const advice = notes.map(({ what, next }) => `${what}\n  ${next}\n`).join("");
+      const advice = notes
+        .flat()
+        .map(({ what, next }) => `${what}\n  ${next}\n`)
+        .join("");
       const unfinished = level < LEVEL_MAX ? UNFINISHED_UPGRADE : "";
       const text = `the cluster is at feature level ${level}\n${unfinished}${advice}`;
       const unchanged = before?.level === level && text;

@@ -20,7 +20,11 @@ import { checkNode, type NodeCheck, readMetrics } from "../../doctor/node-check.
 import { checkPartitions } from "../../doctor/partition-checks.ts";
 import { checkHiddenQueues, checkQueues, type QueueCheck } from "../../doctor/queue-checks.ts";
 import { checkDeadLetterMemory, checkDefaultRetention } from "../../doctor/retention-checks.ts";
-import { checkDeletedTopics, checkTopics } from "../../doctor/topic-checks.ts";
+import {
+  checkDeletedTopics,
+  checkDroppingSubscriptions,
+  checkTopics,
+} from "../../doctor/topic-checks.ts";
 import { checkPodZones } from "../../doctor/zone-check.ts";
 import type { CliContext } from "../../environment.ts";
 import { CommandExit, EXIT_CODE } from "../../errors/exit-code.ts";
@@ -77,6 +81,7 @@ async function runChecks(context: CliContext, options: Options): Promise<void> {
         checkDefaultRetention(client, signal),
         checkDeadLetterMemory({ status, metricsOf }),
         checkTopics(client, Date.now(), signal),
+        checkDroppingSubscriptions(client, signal),
         checkPartitions({ client, status, metricsOf, nowMs: Date.now(), signal }),
       ]);
       return { status, queues: { ...checked, findings: [...checked.findings, ...others.flat()] } };

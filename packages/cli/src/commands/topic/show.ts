@@ -16,9 +16,16 @@ import {
 } from "../../render/dead-letters.ts";
 import type { Pair } from "../../render/jobs.ts";
 import { formatShortDuration } from "../../render/progress.ts";
-import { formatCount, formatTime, renderPairs, renderTable } from "../../render/table.ts";
+import {
+  escapeControls,
+  formatCount,
+  formatTime,
+  renderPairs,
+  renderTable,
+} from "../../render/table.ts";
 import {
   describeSubscription,
+  renewalCommand,
   subscriptionToJson,
   topicAttributePairs,
 } from "../../render/topics.ts";
@@ -52,7 +59,7 @@ export function addTopicShow(parent: Command, context: CliContext): void {
     }));
     print(context, options, {
       json: { ...topic, subscriptions },
-      text: `${renderTopic(topic)}\n${renderSubscriptions(topic, queues)}`,
+      text: `${renderTopic(topic)}\n${renderSubscriptions(topic, queues)}${renderDropping(topic)}`,
     });
   });
 }
@@ -115,6 +122,14 @@ function renderSubscriptions(
     ]),
   );
   return `${counts}\n${settings}`;
+}
+
+function renderDropping({ subscriptions }: TopicDescription): string {
+  const commands = subscriptions
+    .filter(({ keepsCopies, isDraining }) => keepsCopies === false && !isDraining)
+    .map((each) => `  ${escapeControls(renewalCommand(each))}\n`);
+  if (commands.length === 0) return "";
+  return `\nthese subscriptions drop the copies that no queue can take; unless an SNS application expects that, renew them:\n${commands.join("")}`;
 }
 
 function countCells({ counts }: SubscriptionDescription): readonly string[] {

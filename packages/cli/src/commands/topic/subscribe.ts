@@ -1,6 +1,5 @@
 /** `kqueuey topic subscribe`: subscribes a queue, or replaces the settings of its subscription. */
 
-import type { ClusterClient } from "@kqueuey/client";
 import {
   compileFilter,
   decodeText,
@@ -17,11 +16,10 @@ import {
   print,
   withClient,
 } from "../../cluster/cluster-command.ts";
-import { ignoreUnlessCancelled } from "../../cluster/queue-stats.ts";
-import { ignoreMissingTopic, subscriptionsOf } from "../../cluster/topic-lists.ts";
+import { ignoreMissingTopic, isDropping, subscriptionsOf } from "../../cluster/topic-lists.ts";
 import type { CliContext } from "../../environment.ts";
 import { escapeControls } from "../../render/table.ts";
-import { describeSubscription } from "../../render/topics.ts";
+import { describeSubscription, STILL_DROPS } from "../../render/topics.ts";
 
 interface Options extends ClusterOptions {
   readonly filter?: string;
@@ -30,10 +28,6 @@ interface Options extends ClusterOptions {
   readonly deadLetterQueue?: string;
   readonly envelope?: boolean;
 }
-
-const STILL_DROPS =
-  "  it still drops the copies that no queue can take: to keep them, repeat this command after " +
-  "`kqueuey cluster upgrade`, with a key that may change the subscription";
 
 /** Registers `kqueuey topic subscribe`. */
 export function addTopicSubscribe(parent: Command, context: CliContext): void {
@@ -98,21 +92,9 @@ async function subscribe(
       `  now:    ${describeSubscription(settings)}`,
     );
   }
-  if (dropsCopies) lines.push(STILL_DROPS);
+  if (dropsCopies) lines.push(`  it ${STILL_DROPS}`);
   const text = lines.map((line) => `${escapeControls(line)}\n`).join("");
   print(context, options, { json: { topic, queue, outcome, createdTopic }, text });
-}
-
-/** Repeating a subscription makes it keep its copies, but only at feature level 10 and with the right to change it. */
-async function isDropping(
-  client: ClusterClient,
-  topic: string,
-  queue: string,
-  signal: AbortSignal,
-): Promise<boolean> {
-  const description = await client.describeTopic(topic, { signal }).catch(ignoreUnlessCancelled);
-  const found = description?.subscriptions.find((each) => each.queue === queue && !each.isDraining);
-  return found?.keepsCopies === false;
 }
 
 /** A topic's policy may let a key subscribe without letting it read the subscriptions. */

@@ -5,6 +5,8 @@ import { DELIVERY, encodePutSubscription, LEVEL_MIN, NO_REQUEST_ID } from "@kque
 import { expect, test, vi } from "vitest";
 import { bodiesOf, context, FIFO, message, numbered } from "../../../test/partition-bench.ts";
 import { PublishBench } from "../../../test/publish-bench.ts";
+import { creationWaves } from "../../declared/creation-steps.ts";
+import { readDeclarations } from "../../declared/declarations.ts";
 import type { QueueAttributeChanges } from "../broker.ts";
 import { QueueCalls } from "../calls/queue-calls.ts";
 import type { SubscribeOptions } from "../topic-api.ts";
@@ -197,6 +199,32 @@ test.each([
   await removeCopyPolicy(bench);
   await publish(numbered("m", 6));
   expect(await stats()).toMatchObject(counts);
+});
+
+/** Does what a starting node does with a file that declares the subscription without options. */
+async function declareSubscription(bench: PublishBench): Promise<void> {
+  const file = "queues: { q: }\ntopics: { t: { subscriptions: { q: } } }";
+  const declarations = readDeclarations("q.yaml", () => Buffer.from(file));
+  const deps = { broker: bench.cluster.broker, context: context() };
+  for (const step of creationWaves(declarations, deps).flat()) await bench.finish(step.run());
+}
+
+test("a starting node renews a declared subscription from before level 10, but not its settings or rights", async () => {
+  const rights = { hasQuota: false, maySendTo: () => false, checkChange: () => undefined };
+  const { bench } = await open(SHORT, { filter: '{"kind":["a"]}', rights });
+  await removeCopyPolicy(bench);
+  const [before] = bench.metadata.subscriptions.ofQueue("q");
+  await declareSubscription(bench);
+  bench.cluster.advance(200);
+  expect(bench.metadata.subscriptions.ofQueue("q")).toEqual([
+    { ...before, isQueueTrusted: false, copyPolicy: "keep", version: expect.any(Number) },
+  ]);
+});
+
+test("a starting node does not renew a subscription that the SNS API has made at level 10", async () => {
+  const { bench } = await open(SHORT, { dropsCopies: true });
+  await declareSubscription(bench);
+  expect((await bench.describeTopic("t")).subscriptions).toMatchObject([{ keepsCopies: false }]);
 });
 
 test("a caller that may not change a subscription from before level 10 can still repeat it", async () => {

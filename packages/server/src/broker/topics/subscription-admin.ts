@@ -68,7 +68,7 @@ export class SubscriptionAdmin {
 
   /** SNS leaves the policy of an existing subscription unchanged. A native call renews it. */
   #copyPolicy(
-    { dropsCopies }: SubscribeOptions,
+    { dropsCopies }: Pick<SubscribeOptions, "dropsCopies">,
     before: Subscription | undefined,
   ): Subscription["copyPolicy"] {
     if (dropsCopies === true) return before === undefined ? "drop" : before.copyPolicy;
@@ -83,7 +83,9 @@ export class SubscriptionAdmin {
     await this.#store(context, topic, options, (before) => {
       if (before === undefined) throw subscriptionNotFound(topic, options);
       const { rights } = options;
-      const after = changedSettings(topic, before, options, rights);
+      const isRenewed = options.renews === true && before.copyPolicy === undefined;
+      const copyPolicy = isRenewed ? this.#copyPolicy({}, before) : before.copyPolicy;
+      const after = { ...changedSettings(topic, before, options, rights), copyPolicy };
       if (differingSetting(before, after) === undefined) return after;
       rights?.checkChange(before, after);
       const { principal } = context;
