@@ -212,12 +212,11 @@ groups:
           summary: 'Queue {{ reReplaceAll "[.]dead" "" $labels.queue }} has {{ $value }} dead letters.'
           description: 'Inspect them with `kqueuey dlq list {{ reReplaceAll "[.]dead" "" $labels.queue }}`, fix the cause, and then run `kqueuey dlq redrive`.'
       - alert: KQueueyDeadLettersPileUp
-        # A dead letter with a short failure reason takes about 700 bytes.
-        expr: 700 * sum by (job, cluster, namespace, service) (max by (job, cluster, namespace, service, queue, partition) (kqueuey_queue_dead_letters)) / min by (job, cluster, namespace, service) (kqueuey_job_memory_limit_bytes) > 0.25
+        expr: max by (job, cluster, namespace, service) (kqueuey_dead_letter_memory_bytes / kqueuey_job_memory_limit_bytes) > 0.25
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "Dead letters take up to {{ $value | humanizePercentage }} of the memory budget."
+          summary: "Dead letters take {{ $value | humanizePercentage }} of a node's memory budget."
           description: "From 80 %, their sources refuse sends. Redrive or purge them, or let them expire with `kqueuey queue set QUEUE.dead --retention 14d`."
       - alert: KQueueyParentsStalled
         expr: sum by (job, cluster, namespace, service, queue) (max by (job, cluster, namespace, service, queue, partition) (kqueuey_queue_stalled_parents)) > 0

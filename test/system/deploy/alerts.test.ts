@@ -66,15 +66,25 @@ const SITUATIONS: readonly (readonly [string, readonly Metrics[], readonly strin
     ["KQueueyDeadLetters"],
   ],
   [
-    "dead letters that take a third of the memory budget",
+    "few dead letters that take a third of a follower's memory budget",
     [
+      { ...LEADER, 'kqueuey_queue_dead_letters queue="q"': "100x30" },
       {
-        ...LEADER,
-        'kqueuey_queue_dead_letters queue="q"': "1000x30",
+        ...FOLLOWER,
+        kqueuey_dead_letter_memory_bytes: "700000x30",
         kqueuey_job_memory_limit_bytes: "2100000x30",
       },
     ],
     ["KQueueyDeadLetters", "KQueueyDeadLettersPileUp"],
+  ],
+  [
+    "many dead letters that take a fifth of each node's memory budget",
+    [{ ...LEADER, 'kqueuey_queue_dead_letters queue="q"': "1000x30" }, FOLLOWER].map((node) => ({
+      ...node,
+      kqueuey_dead_letter_memory_bytes: "420000x30",
+      kqueuey_job_memory_limit_bytes: "2100000x30",
+    })),
+    ["KQueueyDeadLetters"],
   ],
   [
     "a child that has just died",

@@ -19,23 +19,24 @@ test("the printed command turns off the retention of all queues of four days and
   expect((await own.describeQueue("emails.dead")).attributes.retentionMs).toBe(0);
 });
 
-test("dead letters are a warning from a quarter of the smallest memory budget", async () => {
+test("dead letters are a warning once their metered memory exceeds a quarter of the budget", async () => {
   const status = await (await setUp().client()).clusterStatus();
-  const check = (count: number) =>
+  const check = (bytes: number) =>
     checkDeadLetterMemory({
       status,
       metricsOf: async () =>
         [
           "kqueuey_job_memory_limit_bytes 2800000",
           'kqueuey_queue_dead_letters{queue="small.dead"} 100',
-          `kqueuey_queue_dead_letters{queue="emails.dead"} ${count}`,
+          'kqueuey_queue_dead_letters{queue="emails.dead"} 110',
+          `kqueuey_dead_letter_memory_bytes ${bytes}`,
         ].join("\n"),
     });
-  expect(await check(900)).toEqual([]);
-  expect(await check(1_100)).toMatchObject([
+  expect(await check(700_000)).toEqual([]);
+  expect(await check(840_000)).toMatchObject([
     {
       severity: "warning",
-      what: expect.stringContaining("1,200 dead letters take up to 30 %"),
+      what: expect.stringContaining("210 dead letters take 30 %"),
       next: expect.stringContaining("kqueuey queue set emails.dead --retention 14d"),
     },
   ]);

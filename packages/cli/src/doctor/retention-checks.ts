@@ -16,8 +16,6 @@ export interface DeadLetterCheckDeps {
 
 /** The number of queues that one printed command changes. */
 const LISTED_MAX = 100;
-/** The memory of a dead letter with a short failure reason. The alert `KQueueyDeadLettersPileUp` has the same value. */
-const DEAD_LETTER_BYTES = 700;
 /** The part of the memory budget from which dead letters are reported. Sends are refused from four fifths. */
 const BUDGET_PART = 0.25;
 
@@ -40,24 +38,26 @@ export async function checkDefaultRetention(
   return [{ severity: "ok", where: "queues", what, next }];
 }
 
-/** Warns when the dead letters of all queues together take a large part of the smallest memory budget. */
+/** Warns when the dead letters of all queues together take a large part of any node's memory budget. */
 export async function checkDeadLetterMemory(
   deps: DeadLetterCheckDeps,
 ): Promise<readonly Finding[]> {
   const nodes = deps.status.nodes.filter(({ healthy }) => healthy);
   const texts = await Promise.all(nodes.map(({ id }) => deps.metricsOf(id).catch(() => "")));
-  const budgetBytes = Math.min(
-    ...texts.flatMap((text) => parseMetrics(text)("kqueuey_job_memory_limit_bytes") ?? []),
-  );
+  const parts = texts.map((text) => {
+    const value = parseMetrics(text);
+    const budgetBytes = value("kqueuey_job_memory_limit_bytes") ?? Number.POSITIVE_INFINITY;
+    return (value("kqueuey_dead_letter_memory_bytes") ?? 0) / budgetBytes;
+  });
+  const part = Math.max(0, ...parts);
   const counts = new Map<string, number>();
   const series = /^kqueuey_queue_dead_letters\{queue="([^"]+)"[^}]*\} (\S+)$/gm;
   for (const [, queue = "", count] of texts.join("\n").matchAll(series))
     counts.set(queue, (counts.get(queue) ?? 0) + Number(count));
   const total = [...counts.values()].reduce((sum, count) => sum + count, 0);
-  const part = (total * DEAD_LETTER_BYTES) / budgetBytes;
   const [largest] = [...counts].sort(([, one], [, other]) => other - one).map(([queue]) => queue);
   if (largest === undefined || part <= BUDGET_PART) return [];
-  const what = `${formatCount(total)} dead letters take up to ${Math.round(part * 100)} % of the memory budget, and from 80 % their sources refuse sends`;
+  const what = `${formatCount(total)} dead letters take ${Math.round(part * 100)} % of a node's memory budget, and from 80 % their sources refuse sends`;
   const next = `redrive or purge them (kqueuey dlq list), or let them expire: kqueuey queue set ${largest} --retention 14d`;
   return [{ severity: "warning", where: "queues", what, next }];
 }

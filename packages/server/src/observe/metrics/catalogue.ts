@@ -326,6 +326,10 @@ export const METRICS = {
     type: "gauge",
     help: "The node's memory budget for that state. From four fifths of it, the largest queues refuse sends.",
   },
+  kqueuey_dead_letter_memory_bytes: {
+    type: "gauge",
+    help: "Estimated memory of the messages in dead-letter queues on the node, which counts against that budget.",
+  },
   process_cpu_seconds_total: {
     type: "counter",
     help: "CPU time, user and system, including the edge processes.",

@@ -7,10 +7,15 @@ import { ExpiryLog } from "../expiry-log.ts";
 import { Exposition } from "./exposition.ts";
 import { addLedQueueMetrics } from "./queue-metrics.ts";
 
-/** Returns the sorted series of a one-node cluster that match a pattern. */
-async function scrape({ cluster }: JobBench, pattern: RegExp, queuesMax = 500): Promise<string[]> {
+/** Returns the sorted series of a node that match a pattern. */
+async function scrape(
+  { cluster }: JobBench,
+  pattern: RegExp,
+  queuesMax = 500,
+  { engine } = cluster.node,
+): Promise<string[]> {
   const exposition = new Exposition();
-  const sources = { engine: cluster.node.engine, monotonicMs: () => monotonic(cluster.time.nowMs) };
+  const sources = { engine, monotonicMs: () => monotonic(cluster.time.nowMs) };
   await addLedQueueMetrics(exposition, sources, { queuesMax, names: new Set() });
   const lines = exposition.bytes().toString().split("\n");
   return lines.filter((line) => !line.startsWith("#") && pattern.test(line)).sort();
@@ -86,6 +91,33 @@ test("beyond the limit of queues, only the size of a dead-letter queue is export
     'kqueuey_queue_dead_letters{queue="dead"} 1',
   ]);
   expect(await scrape(bench, /_dead_letters/)).toHaveLength(1);
+});
+
+test("every node exports the metered memory of dead letters, which grows with their reasons", async () => {
+  const bench = new JobBench({ nodes: 3 });
+  const read = (): Promise<number[]> =>
+    Promise.all(
+      bench.cluster.nodes.map(async (node) => {
+        for (const { machine } of node.engine.replicas()) machine.meter.update();
+        const [line = ""] = await scrape(bench, /^kqueuey_dead_letter_memory_bytes/, 0, node);
+        return Number(line.split(" ")[1]);
+      }),
+    );
+  const fail = async (failure: string): Promise<number> => {
+    await bench.sendOne("q", "job");
+    await bench.release("q", await bench.receiveOne("q"), { failure, isFinal: true });
+    bench.settle();
+    return Math.min(...(await read()));
+  };
+  await bench.create("q", { jobs: { attempts: 5 } });
+  await bench.create("live");
+  await bench.sendEach("live", ["a"]);
+  expect(await read()).toEqual([0, 0, 0]);
+  const [first, short, long] = [await fail("x"), await fail("x"), await fail("x".repeat(250))];
+  expect(long - short).toBeGreaterThan(short - first + 200);
+  await bench.set("q", { jobs: { attempts: 0 } });
+  bench.settle();
+  expect(Math.min(...(await read()))).toBe(long);
 });
 
 test("run times, workers and the oldest running job are exported, and start at 0", async () => {
