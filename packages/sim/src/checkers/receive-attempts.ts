@@ -1,6 +1,6 @@
 /**
  * Checks FIFO receive attempts: a receive that is retried with the same attempt id returns the same messages and
- * receipts, provided that all its leases are still active and none was extended.
+ * receipts, provided that all its leases are still within their visibility timeout and none was extended.
  */
 
 import type { Auditor, Execution } from "../auditor/auditor.ts";
@@ -82,9 +82,9 @@ export class ReceiveAttempts implements Checker {
   #isUntouched(before: AttemptCall, after: AttemptCall, extended: ReadonlySet<string>): boolean {
     const now = this.#auditor.at(after.index)?.now ?? 0;
     return before.grants.every(
-      ({ message, token, endedAt }) =>
-        (endedAt ?? Number.POSITIVE_INFINITY) > now &&
-        !extended.has(`${message.queue.name} ${token}`),
+      (grant) =>
+        Math.min(grant.endedAt ?? Number.POSITIVE_INFINITY, graceStartOf(grant)) > now &&
+        !extended.has(`${grant.message.queue.name} ${grant.token}`),
     );
   }
 
@@ -98,6 +98,12 @@ export class ReceiveAttempts implements Checker {
         `returned ${other.body} with token ${other.token}`,
     );
   }
+}
+
+/** Returns the end of the visibility timeout if a grace has kept the lease beyond it, and otherwise infinity. */
+function graceStartOf({ deadlines, worker }: Grant): number {
+  const graces = worker?.graces ?? 0;
+  return (graces === 0 ? undefined : deadlines.at(-1 - graces)) ?? Number.POSITIVE_INFINITY;
 }
 
 function isGrantOf(queue: Queue, { outcome }: Execution): boolean {
