@@ -83,6 +83,13 @@ test.each(["sinceMs", "modifiedAtMs"])("partitions may make %s later, but not ea
   expect(differences).toEqual([undefined, field, field]);
 });
 
+test.each(["noisyGroups", "availableQuiet"])("only partitions may change %s", (field) => {
+  const partitioned = { layout: PARTITIONED };
+  expect(differenceOf({ [field]: 1 }, { [field]: 0 }, partitioned)).toBeUndefined();
+  expect(differenceOf({ [field]: 1 }, {}, partitioned)).toBe(field);
+  expect(differenceOf({ [field]: 1 }, { [field]: 0 })).toBe(field);
+});
+
 test("only a retry may omit a duplicate, and it may not invent one", () => {
   const retried = { layout: FAILING, mayHaveRetried: true };
   expect(differenceOf({ duplicate: true }, {}, retried)).toBeUndefined();

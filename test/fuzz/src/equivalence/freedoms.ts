@@ -24,6 +24,8 @@ export interface RunConditions {
 const IDENTIFIERS = /^(sequence|sequenceNumber|receiptHandle|taskHandle)$/i;
 /** The fields that describe partitions. A partitioned queue has no single Raft group. */
 const PARTITIONING = /^(raftGroup|partitions|isRepartitioning)$/i;
+/** Each partition decides from its own messages in flight which message groups are noisy. */
+const NOISE = /^(noisyGroups|availableQuiet)$/;
 /**
  * The times that a change of partitions moves forward. It is a change of attributes, which the reference does not make.
  * Once an empty partition is removed, a history is known to be complete only since its successors were created.
@@ -54,6 +56,7 @@ export function toleranceOf(conditions: RunConditions): Tolerance {
   const driftMs = delayMs + TIMER_DELAY_MS_MAX + SLACK_MS + (layout.hasFailures ? RECOVERY_MS : 0);
   return (field, expected, actual, owner) => {
     if (layout.hasPartitions && PARTITIONING.test(field)) return true;
+    if (layout.hasPartitions && NOISE.test(field)) return typeof actual === "number" && actual >= 0;
     if (IDENTIFIERS.test(field) || field === "raftGroup") return typeof expected === typeof actual;
     if (ESTIMATES.test(field)) return isEstimate(field, actual);
     if (mayHaveRetried && omitsDuplicates(field, expected, actual)) return true;
