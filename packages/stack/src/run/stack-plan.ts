@@ -92,8 +92,9 @@ export function planOfSeed(seed: number, choices: Choices = {}, faultyMs = FAULT
   const fillsDisks = seed % 10 === 5;
   const workload = drawWorkload(seed);
   // The definitions of the queues, their partitions and managed queues, the access keys and the topic must still fit.
-  const hasMostDefinitions = secured && workload.features.includes("topic");
-  const definitionsKiB = 24 * workload.partitions + (hasMostDefinitions ? 36 : 0);
+  // They may use three quarters of the budget, and the access keys with the guests' queue take about 27 KiB.
+  const securedKiB = workload.features.includes("topic") ? 60 : 36;
+  const definitionsKiB = 24 * workload.partitions + (secured ? securedKiB : 0);
   const memoryBytes = (random.between(48, 96) + definitionsKiB) * KIB;
   const plan: StackPlan = {
     ...cluster,
