@@ -109,6 +109,18 @@ test("after the node has become slower for another reason, the window grows agai
   expect(sizes.at(-1)).toBe(50);
 });
 
+test("the window grows on a slow disk, where a request waits for the write before its own", async () => {
+  const { timers, sent, fill, answer } = start();
+  fill("a", 1_000);
+  await timers.advance(300);
+  answer(sent.slice(0, 1));
+  for (let write = 0; write < 12; write++) {
+    await timers.advance(300);
+    answer(sent.filter(({ sentMs }) => timers.nowMs() - sentMs >= 600));
+  }
+  expect(sent).toHaveLength(64);
+});
+
 test("the unanswered requests of one flow do not hold up the others, and admit few more of their own", async () => {
   const { timers, sent, fill } = start();
   fill("unavailable", 20);

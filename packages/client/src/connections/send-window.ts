@@ -5,6 +5,9 @@
  * - A *flow* is the requests for one queue, topic or partition. Requests start in the order of their arrival, with two
  *   exceptions for a flow that has no waiting request. Its small requests do not use the window at all, and a larger
  *   one may pass the others. Only every second start passes, because many quiet flows could starve a bulk load.
+ * - A node *shares writes* if it has recently confirmed two requests together. A request that arrives during a write
+ *   then waits for that write however small the window is, so the window tolerates longer responses. If the node
+ *   confirms one request at a time instead, as it does behind a slow link, a larger window would gain nothing.
  * - A request is *stalled* if it takes much longer than recent ones did, as it does in a Raft group without a quorum.
  *   The bytes of a flow with a stalled request count only against such flows, and do not delay the others.
  * - The window is *congested* once requests have waited for several seconds, while the node kept confirming others. It
@@ -19,6 +22,15 @@ const WINDOW_BYTES = { min: 2 ** 18, first: 4 * 2 ** 20, max: 64 * 2 ** 20 };
 const SMALL_REQUEST_BYTES = 16 * 2 ** 10;
 /** The window grows while responses take at most this much longer than they do without load, and otherwise shrinks. */
 const QUEUEING_MS_MAX = 200;
+/** These limits are multiples of the response time without load. */
+const SHARED_WRITE = {
+  /** Two requests were confirmed together if their responses are less than this far apart. */
+  gap: 0.1,
+  /** For this long after that, the node is known to share writes. */
+  memory: 10,
+  /** Meanwhile this replaces `QUEUEING_MS_MAX`, if it is longer. */
+  queueing: 2,
+};
 /** A request is stalled after twice the recent response time and this margin. */
 const STALL_MARGIN_MS = 250;
 const STALL_CHECK_MS = 100;
@@ -80,6 +92,8 @@ export class SendWindow {
   #responseMs = 0;
   #unloadedResponseMs = Number.POSITIVE_INFINITY;
   #confirmedMs = Number.NEGATIVE_INFINITY;
+  /** When two requests were last confirmed together. */
+  #sharedWriteMs = Number.NEGATIVE_INFINITY;
   /** The first confirmation since which a flow without a stalled request has been waiting all the time. */
   #backlogSinceMs = Number.POSITIVE_INFINITY;
   /** When a request was last seen waiting. */
@@ -108,6 +122,16 @@ export class SendWindow {
 
   get #isSilent(): boolean {
     return this.#timers.nowMs() - this.#confirmedMs > this.#stallMs;
+  }
+
+  /** The response time above which the window is too large. */
+  get #responseMsMax(): number {
+    const unloadedMs = this.#unloadedResponseMs;
+    const sharesWrites =
+      this.#timers.nowMs() - this.#sharedWriteMs < SHARED_WRITE.memory * unloadedMs;
+    return (
+      unloadedMs + Math.max(QUEUEING_MS_MAX, sharesWrites ? SHARED_WRITE.queueing * unloadedMs : 0)
+    );
   }
 
   get #stallMs(): number {
@@ -153,11 +177,13 @@ export class SendWindow {
     const nowMs = this.#timers.nowMs();
     const tookMs = nowMs - sentMs;
     if (this.#isSilent) this.#backlogSinceMs = Number.POSITIVE_INFINITY;
+    if (nowMs - this.#confirmedMs < SHARED_WRITE.gap * this.#unloadedResponseMs)
+      this.#sharedWriteMs = nowMs;
     this.#confirmedMs = nowMs;
     // The length of an outage says nothing about the node's speed.
     this.#responseMs = Math.max(Math.min(tookMs, stallsAtMs - sentMs), this.#responseMs * 0.98);
     if (showsUnloadedTime || tookMs < this.#unloadedResponseMs) this.#unloadedResponseMs = tookMs;
-    if (tookMs > this.#unloadedResponseMs + QUEUEING_MS_MAX) {
+    if (tookMs > this.#responseMsMax) {
       const usedBytes = Math.min(this.#limitBytes, this.#sentBytes);
       this.#limitBytes = Math.max(WINDOW_BYTES.min, usedBytes - bytes / 2);
     } else if (this.#waiting.size > 0) {
@@ -227,8 +253,7 @@ export class SendWindow {
     // If the node or the link was already behind, a full window for each further flow would bury it. Otherwise a Raft
     // group is probably unavailable, and its many flows must not each hold up the others in turn.
     if (this.#stalledBytes > stalledBytes) {
-      const isBehind =
-        this.#responseMs > this.#unloadedResponseMs + QUEUEING_MS_MAX || this.#hasUnsentBytes();
+      const isBehind = this.#responseMs > this.#responseMsMax || this.#hasUnsentBytes();
       const doubledBytes = Math.min(WINDOW_BYTES.max, 2 * this.#limitBytes);
       this.#limitBytes = isBehind ? WINDOW_BYTES.min : doubledBytes;
     }
