@@ -47,7 +47,7 @@ function configuration(options: NginxOptions): string {
   const blocks = [...readFileSync(PAGE, "utf8").matchAll(/^```nginx\n([^`]*)^```$/gm)];
   const [plain = "", tlsToNodes = "", signOnBlock = ""] = blocks.map((block) => block[1]);
   const documented = (
-    upstreamCa === undefined ? plain : plain.replace("proxy_pass http://kqueuey;", tlsToNodes)
+    upstreamCa === undefined ? plain : plain.replace(/proxy_pass \S+;/, () => tlsToNodes)
   )
     .replace("location / {", (line) =>
       signOn === undefined ? line : line + signOnBlock.replace("127.0.0.1:4180", signOn),

@@ -2,7 +2,12 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { Agent } from "node:https";
 import { join } from "node:path";
-import { CreateQueueCommand, SendMessageCommand, SQSClient } from "@aws-sdk/client-sqs";
+import {
+  CreateQueueCommand,
+  ReceiveMessageCommand,
+  SendMessageCommand,
+  SQSClient,
+} from "@aws-sdk/client-sqs";
 import { expect, onTestFinished, test } from "vitest";
 import { prepareCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
@@ -48,6 +53,11 @@ test("signed SQS calls, large messages, WebSockets and backups work through the 
   const { QueueUrl } = await sqs.send(new CreateQueueCommand({ QueueName: "jobs" }));
   expect(QueueUrl).toBe(`${endpoint}/000000000000/jobs`);
   await sqs.send(new SendMessageCommand({ QueueUrl, MessageBody: "x".repeat(1_048_576) }));
+  // The calls of consumers go through an upstream of their own.
+  const { Messages: received = [] } = await sqs.send(
+    new ReceiveMessageCommand({ QueueUrl, WaitTimeSeconds: 20 }),
+  );
+  expect(received.map(({ Body }) => Body?.length)).toEqual([1_048_576]);
 
   const env = {
     KQUEUEY_ENDPOINT: endpoint,
