@@ -15,6 +15,31 @@ export function jobOptions(values: Readonly<Record<string, string>>): Record<str
 
 export const JOBS: readonly Behaviour[] = [
   {
+    action: "SetQueueAttributes",
+    behaviour: "a `MessageRetentionPeriod` of 63072000, which is 730 days",
+    service: "`InvalidAttributeValue`",
+    ours: "turns the [retention](jobs.md#retention) off; `GetQueueAttributes` reports this period for any queue without retention",
+    test: async (sqs) => {
+      await sqs.createQueue("q");
+      const off = { MessageRetentionPeriod: "63072000" };
+      assert.equal((await set(sqs, "q", off)).status, 200);
+      assert.deepEqual(await attributes(sqs, "q", "MessageRetentionPeriod"), off);
+      const shorter = set(sqs, "q", { MessageRetentionPeriod: "63071999" });
+      await assertRejected(shorter, "InvalidAttributeValue");
+    },
+  },
+  {
+    action: "ListQueues",
+    behaviour: "a queue that has `attempts`, as most queues from the other APIs do",
+    service: "has a dead-letter queue only if you create one",
+    ours: "has the [managed dead-letter queue](jobs.md#dead-letter-storage) `NAME.dead`, which is listed and can be received from",
+    test: async (sqs) => {
+      const url = await sqs.createQueue("q", { "KQueuey.Attempts": "3" });
+      assert.deepEqual((await ok(sqs, "ListQueues", {}))["QueueUrls"], [url, `${url}.dead`]);
+      assert.deepEqual(await receive(sqs, `${url}.dead`), []);
+    },
+  },
+  {
     action: "SendMessage",
     behaviour: "a [job control attribute](#message-attributes), such as `kqueuey.priority`",
     service: "an ordinary attribute",
