@@ -10,6 +10,8 @@ import { sourceFolder, TOOLS } from "../tools/catalogue.ts";
 import { run } from "../tools/run.ts";
 
 const GUIDE = new URL("../../../docs/guides/terraform.md", import.meta.url);
+/** Only an id: the provider sends every call to the endpoints of the guide's configuration. */
+const IMPORTED_URL = "https://sqs.eu-west-1.amazonaws.com/000000000000/shop-reports";
 const deploy = shareDeployment();
 
 test("OpenTofu creates queues, topics and subscriptions while a node is killed, plans no further change, and destroys them", {
@@ -38,12 +40,16 @@ test("OpenTofu creates queues, topics and subscriptions while a node is killed, 
     { topic: "shop-orders", queue: "shop-billing", deadLetterQueue: "shop-failed" },
     { topic: "shop-payments.fifo", queue: "shop-ledger.fifo", deadLetterQueue: "shop-dead.fifo" },
   ]);
+  // The guide's advice: a queue can be imported by a URL with Amazon's host, and its retention stays off.
+  await client.setQueueAttributes("shop-reports", { retentionMs: 0 });
+  await tofu("state", "rm", "aws_sqs_queue.reports");
+  await tofu("import", "aws_sqs_queue.reports", IMPORTED_URL);
   expect(await tofu("plan", "-detailed-exitcode")).toContain("No changes.");
   // The provider waits for minutes after each deletion. Without the queue on which another depends, it waits once.
   await client.setQueueAttributes("shop-billing", { deadLetter: null });
   await client.topic("shop-orders").subscribe("shop-billing");
   await client.deleteQueue("shop-failed");
-  expect(await tofu("destroy", "-auto-approve")).toContain("7 destroyed");
+  expect(await tofu("destroy", "-auto-approve")).toContain("8 destroyed");
   expect((await client.listSubscriptions()).subscriptions).toEqual([]);
 });
 
@@ -70,8 +76,11 @@ function createWorkspace(
   writeFileSync(env.TF_CLI_CONFIG_FILE, `provider_installation {\n  ${override}\n}\n`);
   return async (...args) => {
     const program = join(installation, "bin", "tofu");
-    const options = [`-var=endpoint=${deployment.url}`, "-input=false", "-no-color"];
-    const { ok, output } = await run(program, [...args, ...options], { cwd, env });
+    const [command = "", ...rest] = args;
+    // `tofu state` calls no provider, and has none of these options.
+    const options =
+      command === "state" ? [] : [`-var=endpoint=${deployment.url}`, "-input=false", "-no-color"];
+    const { ok, output } = await run(program, [command, ...options, ...rest], { cwd, env });
     expect(ok, output).toBe(true);
     return output;
   };

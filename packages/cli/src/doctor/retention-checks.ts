@@ -34,7 +34,7 @@ export async function checkDefaultRetention(
     page.nextAfter === undefined ? formatNames(page.queues) : `more than ${LISTED_MAX} queues`;
   const again = page.nextAfter === undefined ? "" : ", and then run kqueuey doctor for the others";
   const what = `a job that has waited for four days is deleted in ${names}`;
-  const next = `unless an SQS application expects that period, keep their jobs and dead letters${again}: kqueuey queue set ${page.queues.join(" ")} --retention off`;
+  const next = `unless an SQS application expects that period, keep their jobs and dead letters${again} (where Terraform manages a queue, first add message_retention_seconds to its ignore_changes): kqueuey queue set ${page.queues.join(" ")} --retention off`;
   return [{ severity: "ok", where: "queues", what, next }];
 }
 
