@@ -22,6 +22,9 @@ services:
     # The ports are published only on loopback. Require access keys before you publish them elsewhere.
     environment: &environment
       KQUEUEY_AUTH: "off"
+      # The peer ports are not published, but every container in this project's network can use them without a key.
+      # Before you add other containers, follow "Close the peer port" in docs/operate/security.md.
+      KQUEUEY_PEER_AUTH: "off"
       KQUEUEY_CLUSTER_ID: kqueuey
       KQUEUEY_NODE_ID: 1
       KQUEUEY_CLIENT_URL: http://127.0.0.1:9324

@@ -17,6 +17,7 @@ test("the set of warnings is stable, because severities decide the exit code of 
     "log.blocked",
     "messages.stuck",
     "node.unready",
+    "peers.plaintext",
     "replica.behind",
     "schedules.ahead",
   ]);

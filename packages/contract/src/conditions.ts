@@ -146,6 +146,13 @@ export const NODE_CONDITIONS: Readonly<Record<string, ConditionInfo>> = {
     advice:
       "run kqueuey doctor against each node, and stop those that do not have the cluster's data",
   },
+  "peers.plaintext": {
+    severity: "warning",
+    summary:
+      "admits peers without a certificate, so anyone who can reach its peer port can read all data",
+    advice:
+      "give every node peerTlsDirectory and then remove peerAuth, or restrict access with a firewall",
+  },
   "peers.untrusted": {
     severity: "critical",
     summary: "fails certificate verification with a peer",

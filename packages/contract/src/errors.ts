@@ -297,7 +297,7 @@ export const ERRORS: Readonly<Record<ErrorCode, ErrorSpec>> = {
     http: 409,
     rpc: "failed_precondition",
     retryable: false,
-    doc: "The operation was rejected because it would make the cluster unavailable or lose data. The error message says what to do first.",
+    doc: "The operation was rejected because it would make the cluster unavailable, or lose or expose data. The error message says what to do first.",
   },
   INTERNAL: {
     http: 500,

@@ -13,7 +13,6 @@ import { METADATA_GROUP, NodeEngine, REPLICA_BEHIND, UNREADY } from "@kqueuey/re
 import type { OpenRejection, SyncMode } from "@kqueuey/storage";
 import { PeerRelay } from "./api/admin/peer-relay.ts";
 import { leaderOfQueue } from "./api/rpc/leader-hint.ts";
-import { peerExposureWarning } from "./auth/exposure-warning.ts";
 import { NodeAccess } from "./auth/node-access.ts";
 import { loadAuthenticator } from "./auth/sigv4/load-authenticator.ts";
 import type { BackupScheduler } from "./backup/automatic/backup-scheduler.ts";
@@ -203,6 +202,7 @@ class ServerNode implements RunningServer {
       sockets: this.#encryption.sockets,
       buffers: this.#buffers,
       logger,
+      admitsPeers: () => this.#access.peerPort.admitsPeers,
       onAcceptError: this.#acceptFailed,
       onRemoved: () => this.#onRemoved(),
       onRejected: (rejection) => this.#peerReadiness.onRejected(rejection),
@@ -251,12 +251,16 @@ class ServerNode implements RunningServer {
       run: (now, wall) => {
         this.#engine.run(now, wall);
         this.#commits.sample(this.#engine.replicas(), now);
+        // The engine may just have applied the entry that secures the cluster.
+        if (this.#peers.isOpen && this.#access.peerPort.mustClose) void this.#peers.close();
       },
       sleepMs: () => this.#engine.sleepMs(),
     });
     this.#engine.open(nodeClock.monotonicMs(), nodeClock.nowMs());
     await this.#engineOpened();
-    await this.#peers.open();
+    const refusal = this.#access.peerPort.refusal();
+    if (refusal !== undefined) throw refusal;
+    if (!this.#access.peerPort.mustClose) await this.#peers.open();
     this.#clientPort = await this.#clients.open();
     this.#monitor.start();
     void this.#declarer?.run();
@@ -278,8 +282,6 @@ class ServerNode implements RunningServer {
       storageDirectory,
       pid: process.pid,
     });
-    const advice = peerExposureWarning(this.#config);
-    if (advice !== undefined) this.#logger.warn("peers.plaintext", { peerAddress, advice });
   }
 
   reload(): void {
@@ -305,6 +307,7 @@ class ServerNode implements RunningServer {
       version: this.#version,
       certificateEndsAtMs: this.#encryption.expiresAtMs,
       backupPriority: this.#backups?.priority,
+      lacksPeerAuth: this.#access.peerPort.lacksPeerAuth || undefined,
     }));
     return new NodeEngine(
       engineConfig(this.#config, {
@@ -571,7 +574,7 @@ class ServerNode implements RunningServer {
     if (this.#clientPort !== 0) {
       const { drainNoticeMs: noticeMs, drainTimeoutMs: drainMs } = this.#config;
       const steps = shutdownSteps(this.#config.nodeId, this.#engine, this.#peers, this.#clients);
-      // A misconfigured node has never been ready, and the calls that wait on it can only fail.
+      // The calls that wait on a misconfigured node can only fail.
       const hasServed = this.#configError === undefined;
       await drainNode(steps, hasServed ? { noticeMs, drainMs } : { noticeMs: 0, drainMs: 0 });
     }

@@ -30,7 +30,8 @@ test("a cluster switches to TLS in a rolling restart, then rejects peers with th
   await cluster.leader();
   for (const id of [1, 2]) {
     const clients = { KQUEUEY_CLIENT_TLS_DIRECTORY: join(trusted, `node-${id}`) };
-    await restart(id, { ...peers(id), ...clients, KQUEUEY_TLS_OPTIONAL: "true" });
+    const optional = { KQUEUEY_TLS_OPTIONAL: "true", KQUEUEY_PEER_AUTH: "off" };
+    await restart(id, { ...peers(id), ...clients, ...optional });
     // TLS is optional at this stage, so the test's plaintext calls still work.
     await cluster.leader();
   }

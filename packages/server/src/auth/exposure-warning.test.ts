@@ -29,10 +29,25 @@ describe("exposureWarning", () => {
 });
 
 describe("peerExposureWarning", () => {
-  it("warns only about a peer port that is neither on loopback nor protected by TLS", () => {
-    const warning = (host: string, peerTlsDirectory?: string): string | undefined =>
-      peerExposureWarning({ peerListen: { host, port: 9325 }, peerTlsDirectory });
-    expect(warning("0.0.0.0")).toContain("--peer-tls-directory");
-    expect([warning("127.0.0.1"), warning("0.0.0.0", "/etc/tls")]).toEqual([undefined, undefined]);
+  const loopback = { host: "127.0.0.1", port: 9325 };
+  const allInterfaces = { host: "0.0.0.0", port: 9325 };
+  const config = {
+    auth: "all",
+    clientListen: allInterfaces,
+    peerListen: allInterfaces,
+    peerTlsDirectory: undefined,
+    peerAuth: "off",
+  } as const;
+
+  it.each([
+    [{}, "anyone who can reach the peer port"],
+    [{ peerTlsDirectory: "/etc/tls" }, "still admits anyone"],
+    [{ auth: "off", clientListen: loopback }, "anyone who can reach the peer port"],
+    [{ auth: "off" }, undefined],
+    [{ peerListen: loopback }, undefined],
+    [{ peerTlsDirectory: "/etc/tls", peerAuth: undefined }, undefined],
+  ] as const)("a node with %j gets the warning: %s", (changes, part) => {
+    const advice = peerExposureWarning({ ...config, ...changes });
+    expect(advice).toEqual(part && expect.stringContaining(part));
   });
 });

@@ -20,10 +20,11 @@ import type { Logger } from "../observe/log.ts";
 import { AccessControl, type AccessControlDeps } from "./access-control.ts";
 import { AuditLog } from "./audit/audit-log.ts";
 import { CatchUpGate, createCatchUpCheck } from "./catch-up-gate.ts";
-import { exposureWarning } from "./exposure-warning.ts";
+import { exposureWarning, peerExposureWarning } from "./exposure-warning.ts";
 import { ClusterKeys } from "./keys/cluster-keys.ts";
 import { KeyAdmin, SECURED_SETTING } from "./keys/key-admin.ts";
 import { KeyFile } from "./keys/key-file.ts";
+import { PeerPortGuard } from "./peer-port-guard.ts";
 import { QueuePolicies } from "./policy/queue-policies.ts";
 import { cacheUntilChanged, createChangeCounter } from "./setting-changes.ts";
 
@@ -44,6 +45,7 @@ export class NodeAccess {
   readonly access: AccessControl;
   readonly keys: KeyAdmin;
   readonly fileKeys: KeyFile;
+  readonly peerPort: PeerPortGuard;
   readonly #config: ServerConfig;
   readonly #logger: Logger;
   readonly #conditions: Conditions;
@@ -74,13 +76,21 @@ export class NodeAccess {
       keys,
       fileKeys,
       host,
+      requireSecurable: () => this.peerPort.requireSecurable(),
     });
     this.#isCaughtUp = createCatchUpCheck(deps.engine, host.monotonicMs);
     this.#isSecured = cacheUntilChanged(changes, () => settings.get(SECURED_SETTING) !== undefined);
     this.#missingAuth = missingAuthError(config);
+    this.peerPort = new PeerPortGuard(config, {
+      requiresKeys: () => this.access.auth === "all",
+      isCaughtUp: this.#isCaughtUp,
+      peerReports: () => deps.engine.peerReports(host.monotonicMs()),
+    });
     // The gate never opens for a node that must exit, so its callers get a retryable error and move to another node.
     const mayServe = (): boolean =>
-      this.#isCaughtUp() && (this.#missingAuth === undefined || this.#isSecured());
+      this.#isCaughtUp() &&
+      (this.#missingAuth === undefined || this.#isSecured()) &&
+      this.peerPort.refusal() === undefined;
     const audit = new AuditLog({ node: config.nodeId, logger, wallMs: host.wallMs });
     const policies = new QueuePolicies(config);
     this.access = new AccessControl({
@@ -104,15 +114,18 @@ export class NodeAccess {
     });
   }
 
-  /** Returns the error with which the node must exit, once it knows that it is open although `auth` is not set. */
+  /** Returns the error with which the node must exit, once it knows that one of its ports is open by accident. */
   refusal(): KQueueyError | undefined {
-    if (this.#missingAuth === undefined || this.access.isCaughtUp) return undefined;
-    return this.#isCaughtUp() && !this.#isSecured() ? this.#missingAuth : undefined;
+    const isOpenByAccident =
+      this.#missingAuth !== undefined && this.#isCaughtUp() && !this.#isSecured();
+    return isOpenByAccident && !this.access.isCaughtUp
+      ? this.#missingAuth
+      : this.peerPort.refusal();
   }
 
   /**
-   * Logs the counts of repeated audit events and updates the warning about an unprotected client port. Call it about
-   * once a second.
+   * Logs the counts of repeated audit events and updates the warnings about unprotected ports. Call it about once
+   * a second.
    */
   tick(): void {
     this.access.audit.tick();
@@ -121,6 +134,13 @@ export class NodeAccess {
     const advice = exposureWarning({ ...this.#config, auth });
     const address = formatAddress(this.#config.clientListen);
     this.#conditions.set("auth.open", advice !== undefined, { address, auth, advice });
+    const peerAdvice = this.peerPort.mustClose
+      ? undefined
+      : peerExposureWarning({ ...this.#config, auth });
+    this.#conditions.set("peers.plaintext", peerAdvice !== undefined, {
+      peerAddress: formatAddress(this.#config.peerListen),
+      advice: peerAdvice,
+    });
     const key = auth === "off" ? undefined : this.#clusterKeys.findUndecryptable()?.id;
     if (key !== undefined)
       this.#conditions.record("keys.sealed", { key, advice: UNDECRYPTABLE_ADVICE });
@@ -144,6 +164,11 @@ export class NodeAccess {
 
   isAdministrator(principal: string): boolean {
     return this.access.isAdministrator(principal);
+  }
+
+  /** Throws if this node's settings let no other node join it. */
+  requireGrowable(): void {
+    this.peerPort.requireGrowable();
   }
 
   /** Lists what the joining node `id` must change in its security settings to match this node's. */

@@ -12,6 +12,7 @@ import { defaultClientLimits } from "./client-limits.ts";
 import { expandHome } from "./home-path.ts";
 import type { Address, PeerConfig } from "./parse.ts";
 import { formatAddress, isLoopback, isWildcard, parseClientUrl } from "./parse.ts";
+import { describeMissingPeerAuth, lacksPeerAuth } from "./peer-auth-choice.ts";
 import { similarName } from "./similar-name.ts";
 import type { ConfigField, ConfigKey, RawConfig, ServerConfig } from "./spec.ts";
 import { CONFIG_FIELDS, readFields } from "./spec.ts";
@@ -308,6 +309,10 @@ function checkCombinations(
     );
   }
   checkAccessKeys(config, readFile, problems);
+  const hasPeers = config.peers.length > 1 || config.join !== undefined;
+  if (config.auth === "all" && hasPeers && lacksPeerAuth(config)) {
+    problems.push(describeMissingPeerAuth(config));
+  }
   if (addressesConflict(config.clientListen, config.peerListen)) {
     problems.push(
       `peerListen is ${formatAddress(config.peerListen)}, the same as clientListen; give it a port of its own`,

@@ -16,6 +16,24 @@ import {
   RANGES_FORM,
   rangeText,
 } from "./parse.ts";
+import {
+  ACCOUNT_FORM,
+  CLUSTER_ID_FORM,
+  EDGES_FORM,
+  parseAccount,
+  parseClusterId,
+  parseDirectory,
+  parseEdges,
+  parseFile,
+  parseQueue,
+  parseRegion,
+  parseUrls,
+  parseWord,
+  parseZone,
+  QUEUE_FORM,
+  REGION_FORM,
+  ZONE_FORM,
+} from "./setting-syntax.ts";
 
 /** The log levels, from least to most verbose. */
 export type LogLevel = "silent" | "error" | "warn" | "info" | "debug";
@@ -68,7 +86,9 @@ export interface ServerConfig {
   readonly clientTlsDirectory: string | undefined;
   /** The directory with the certificates for mTLS between nodes. If undefined, peers use plaintext. */
   readonly peerTlsDirectory: string | undefined;
-  /** Accepts plaintext connections as well on ports that have a certificate. */
+  /** `off` admits peers without a certificate, even if this node has one. */
+  readonly peerAuth: "off" | undefined;
+  /** Accepts plaintext connections as well on a client port that has a certificate. */
   readonly tlsOptional: boolean;
   /** The region in ARNs. */
   readonly sqsRegion: string;
@@ -203,80 +223,9 @@ function parseAuth(value: unknown): Parsed<AuthMode> {
   };
 }
 
-const CLUSTER_ID_FORM = "1 to 100 letters, digits, dots, hyphens and underscores";
-
-function parseClusterId(value: unknown): Parsed<string> {
-  if (typeof value === "string" && /^[A-Za-z0-9._-]{1,100}$/.test(value))
-    return { ok: true, value };
-  return { ok: false, problem: `must be ${CLUSTER_ID_FORM}` };
-}
-
-function parseDirectory(value: unknown): Parsed<string> {
-  if (typeof value === "string" && value.trim() !== "" && !value.includes("\0")) {
-    return { ok: true, value };
-  }
-  return { ok: false, problem: "must be the path of a directory" };
-}
-
-function parseFile(value: unknown): Parsed<string> {
-  if (typeof value === "string" && value.trim() !== "" && !value.includes("\0")) {
-    return { ok: true, value };
-  }
-  return { ok: false, problem: "must be the path of a file" };
-}
-
-function parseWord(value: unknown): Parsed<string> {
-  if (typeof value === "string" && /^\s*[!-~]+\s*$/.test(value)) return { ok: true, value };
-  return { ok: false, problem: "must be one word of ASCII characters" };
-}
-
-function parseUrls(value: unknown): Parsed<readonly string[]> {
-  const parts: unknown = typeof value === "string" ? value.split(",") : value;
-  const urls: string[] = [];
-  for (const text of Array.isArray(parts) && parts.length > 0 ? parts : [value]) {
-    const url = parseClientUrl(text);
-    if (!url.ok) return url;
-    urls.push(url.value);
-  }
-  return { ok: true, value: urls };
-}
-
-const QUEUE_FORM = "the name of a standard queue: 1 to 80 letters, digits, hyphens and underscores";
-
-function parseQueue(value: unknown): Parsed<string> {
-  if (typeof value === "string" && /^[\w-]{1,80}$/.test(value)) return { ok: true, value };
-  return { ok: false, problem: `must be ${QUEUE_FORM}` };
-}
-
-const REGION_FORM = "1 to 64 lower-case letters, digits and hyphens, such as eu-west-1";
-
-function parseRegion(value: unknown): Parsed<string> {
-  if (typeof value === "string" && /^[a-z0-9-]{1,64}$/.test(value)) return { ok: true, value };
-  return { ok: false, problem: `must be ${REGION_FORM}` };
-}
-
-const ACCOUNT_FORM = "twelve digits, quoted in YAML if the first digit is 0";
-
-function parseAccount(value: unknown): Parsed<string> {
-  const text = typeof value === "number" ? String(value) : value;
-  if (typeof text === "string" && /^\d{12}$/.test(text)) return { ok: true, value: text };
-  return { ok: false, problem: `must be ${ACCOUNT_FORM}` };
-}
-
-const ZONE_FORM = "1 to 64 letters, digits, dots, hyphens and underscores, such as eu-west-1a";
-
-function parseZone(value: unknown): Parsed<string> {
-  if (typeof value === "string" && /^[A-Za-z0-9._-]{1,64}$/.test(value)) return { ok: true, value };
-  return { ok: false, problem: `must be ${ZONE_FORM}` };
-}
-
-const EDGES: NumberRange = { kind: "count", min: 0, max: 64 };
-const EDGES_FORM = `auto or ${rangeText(EDGES)}`;
-
-function parseEdges(value: unknown): Parsed<number | "auto"> {
-  if (value === "auto") return { ok: true, value };
-  const parsed = parseNumber(value, EDGES);
-  return parsed.ok ? parsed : { ok: false, problem: `must be ${EDGES_FORM}` };
+function parsePeerAuth(value: unknown): Parsed<"off"> {
+  if (value === "off") return { ok: true, value };
+  return { ok: false, problem: "must be off, or omitted so that peerTlsDirectory decides" };
 }
 
 const DRAIN: NumberRange = { kind: "ms", min: 0, max: 300_000 };
@@ -406,11 +355,17 @@ const shape = {
     form: "the path of a directory with tls.crt, tls.key and ca.crt",
     doc: "Enables mutual TLS between nodes. Each node needs a certificate for its name (node-1 and so on) signed by the CA in ca.crt. Set it on every node; kqueuey certs creates these directories.",
   }),
+  peerAuth: key(optional(parsePeerAuth), {
+    argument: "<off>",
+    fallback: undefined,
+    form: "off",
+    doc: "Admit other nodes without a certificate, so that anyone who can reach the peer port can read and change all data. A node that requires access keys and has peers needs this or peerTlsDirectory, unless its peer address is loopback. With both, it uses TLS with the nodes that have a certificate, which lets a running cluster migrate to TLS.",
+  }),
   tlsOptional: key(parseBoolean, {
     argument: undefined,
     fallback: "false",
     form: "true or false",
-    doc: "Accept plaintext as well as TLS from clients and other nodes. Use it only while migrating a running cluster to TLS.",
+    doc: "Accept plaintext as well as TLS from clients. Use it only while migrating the clients of a running cluster to TLS.",
   }),
   sqsRegion: key(parseRegion, {
     argument: "<text>",

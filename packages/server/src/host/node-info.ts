@@ -16,6 +16,8 @@ export interface NodeInfo {
   readonly certificateEndsAtMs?: number | undefined;
   /** Decides which node takes the next automatic backup (see `backup-scheduler.ts`). Only the nodes read it. */
   readonly backupPriority?: number | undefined;
+  /** True if the node would have to exit once its cluster is secured (see `peer-port-guard.ts`). Only the nodes read it. */
+  readonly lacksPeerAuth?: true | undefined;
 }
 
 /** How long a disk reading is cached. Disks fill slowly, and the metrics endpoint gives up-to-date values. */
@@ -65,6 +67,11 @@ export function parseNodeInfo(text: string): NodeInfo {
 export function parseBackupPriority(text: string): number | undefined {
   const { backupPriority } = parse(text);
   return typeof backupPriority === "number" ? backupPriority : undefined;
+}
+
+/** Returns true if a node reports that its peer port is unprotected although its operator has not chosen that. */
+export function parseLacksPeerAuth(text: string): boolean {
+  return parse(text)["lacksPeerAuth"] === true;
 }
 
 function parse(text: string): Readonly<Record<string, unknown>> {

@@ -29,6 +29,7 @@ function start(certificate: string, isShared = true) {
   const config = {
     clientTlsDirectory: directory,
     peerTlsDirectory: isShared ? `${directory}/` : undefined,
+    peerAuth: undefined,
     tlsOptional: false,
     nodeId: 1,
     clientUrl: "https://127.0.0.1:9324",

@@ -19,6 +19,7 @@ type TlsConfig = Pick<
   ServerConfig,
   | "clientTlsDirectory"
   | "peerTlsDirectory"
+  | "peerAuth"
   | "tlsOptional"
   | "nodeId"
   | "clientUrl"
@@ -80,13 +81,14 @@ export class NodeTls {
       : open(config.clientTlsDirectory, { isMutual: false, hosts: clientHosts }, (now) =>
           this.onRenewed(now),
         );
-    if (config.tlsOptional) logger.warn("tls.optional", { advice: OPTIONAL_ADVICE });
+    if (config.tlsOptional && this.#clients !== undefined)
+      logger.warn("tls.optional", { advice: OPTIONAL_ADVICE });
     if (peers === undefined) return;
     this.#secure = new TlsSockets(
       () => peers.credentials,
       ({ message: why }) => deps.conditions.record("peers.untrusted", { why }),
     );
-    this.sockets = config.tlsOptional ? new OptionalTlsSockets(this.#secure) : this.#secure;
+    this.sockets = config.peerAuth === "off" ? new OptionalTlsSockets(this.#secure) : this.#secure;
   }
 
   get certificate(): Certificate | undefined {
@@ -123,7 +125,7 @@ export class NodeTls {
 }
 
 const OPTIONAL_ADVICE =
-  "plaintext is accepted as well as TLS: once all nodes have certificates and all clients use https, do a rolling restart without tlsOptional";
+  "the client port accepts plaintext as well as TLS: once all clients use https, do a rolling restart without tlsOptional";
 
 function sharesDirectory({
   clientTlsDirectory: client,

@@ -35,6 +35,8 @@ export interface PeerPortDeps {
   readonly logger: Logger;
   /** Takes the frames that carry forwarded administration requests. */
   readonly relay: Pick<PeerRelay, "onFrame">;
+  /** Returns false while the node rejects every peer. */
+  admitsPeers(): boolean;
   /** Called when accepting a connection fails. */
   onAcceptError(error: Error): void;
   /** Called when a peer reports that this node was removed from the cluster. */
@@ -88,7 +90,8 @@ export function createPeerPort(config: ServerConfig, deps: PeerPortDeps): Transp
       nonce: nodeRandom.nextU32() * 0x1_0000 + (nodeRandom.nextU32() & 0xffff),
       incarnation: () => engine.incarnation,
       isQuiescent: () => engine.isQuiescent,
-      admit: (from, incarnation) => admitPeer(engine, from, incarnation),
+      admit: (from, incarnation) =>
+        deps.admitsPeers() ? admitPeer(engine, from, incarnation) : "unknown-node",
     },
     {
       onFrame: (from, channel, frame) => {

@@ -40,6 +40,8 @@ export interface AdmissionsDeps extends RemovalsDeps {
   readonly security: {
     /** Returns true if the caller with this access key id may administer the cluster now. */
     isAdministrator(principal: string): boolean;
+    /** Throws if this node's settings let no other node join it. */
+    requireGrowable(): void;
     /** Lists what the joining node `id` must change in its security settings. */
     joinProblems(id: number, security: NodeSecurity): readonly string[];
     /** Returns the arguments of `kqueuey serve` that give the new node `id` the cluster's security settings. */
@@ -88,6 +90,7 @@ export class Admissions {
     readonly flags: readonly string[];
   }> {
     const { createdBy, replaces } = options;
+    this.#deps.security.requireGrowable();
     if (replaces !== undefined) this.#roster.requireMember(replaces);
     const node = this.#nextId();
     const endsMs = this.#deps.wallMs() + options.lastsMs;
@@ -146,6 +149,8 @@ export class Admissions {
         `${why}: create a new one with kqueuey cluster invite`,
       );
     }
+    // The invitation may be older than the requirement for access keys.
+    this.#deps.security.requireGrowable();
     const problems =
       security === undefined ? [] : [...this.#deps.security.joinProblems(id, security)];
     const required = servedLevel(this.#deps.engine);

@@ -16,7 +16,12 @@ function membersOf(cluster: MemoryCluster): Members {
     clusterId: "prod",
     engine,
     settings,
-    security: { isAdministrator: () => true, joinProblems: () => [], joinFlags: () => [] },
+    security: {
+      isAdministrator: () => true,
+      joinProblems: () => [],
+      joinFlags: () => [],
+      requireGrowable: () => undefined,
+    },
     monotonicMs: () => monotonic(cluster.time.nowMs),
     wallMs: () => cluster.nowMs(),
   });

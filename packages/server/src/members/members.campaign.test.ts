@@ -21,6 +21,7 @@ function membersOf(cluster: MemoryCluster): Members {
       isAdministrator: (principal) => principal !== "revoked",
       joinProblems: (_id, { auth }) => (auth === "off" ? ["set --auth"] : []),
       joinFlags: () => [],
+      requireGrowable: () => undefined,
     },
     monotonicMs: () => monotonic(cluster.time.nowMs),
     wallMs: () => cluster.nowMs(),

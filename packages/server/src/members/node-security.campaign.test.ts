@@ -12,7 +12,10 @@ const SECURE = {
 test.each([
   [{ clientTls: "off" }, {}, "--client-tls-directory"],
   [{ peerTls: "off" }, {}, "--peer-tls-directory"],
-  [{}, { peerTls: "off" }, "--tls-optional"],
+  [{}, { peerTls: "off" }, "--peer-auth off"],
+  [{ peerTls: "off", lacksPeerAuth: true }, { peerTls: "off", isSecured: true }, "--peer-auth off"],
+  [{ peerTls: "off", lacksPeerAuth: true }, { isSecured: true }, "--peer-tls-directory"],
+  [{ peerTls: "off", lacksPeerAuth: true }, { peerTls: "off" }, undefined],
   [{ certifiedIds: [3] }, {}, "not for node-4"],
   [{ auth: "off" }, {}, "--auth all"],
   [{ sealingKeys: ["0b"] }, {}, "--sealing-key-file"],
@@ -32,12 +35,14 @@ test("the flags for a new node repeat the leader's paths, with the new node's ce
     nodeId: 1,
     clientTlsDirectory: "/etc/tls",
     peerTlsDirectory: "/etc/node-10/node-1",
+    peerListen: { host: "10.0.0.1", port: 9325 },
+    peerAuth: "off",
     tlsOptional: false,
     auth: undefined,
     accessKeysFile: undefined,
     sealingKeyFile: "/etc/sealing",
   } as const;
   expect(securityFlags(config, 4).join(" ")).toBe(
-    "--client-tls-directory /etc/tls --peer-tls-directory /etc/node-10/node-4 --auth off --sealing-key-file /etc/sealing",
+    "--client-tls-directory /etc/tls --peer-tls-directory /etc/node-10/node-4 --peer-auth off --auth off --sealing-key-file /etc/sealing",
   );
 });

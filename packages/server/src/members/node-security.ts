@@ -5,6 +5,7 @@
  */
 import { resolve } from "node:path";
 import * as z from "zod";
+import { lacksPeerAuth } from "../config/peer-auth-choice.ts";
 import type { AuthMode, ServerConfig } from "../config/spec.ts";
 import { certifiedName } from "../transport/peer-sockets.ts";
 
@@ -15,6 +16,8 @@ type TlsUse = "off" | "optional" | "required";
 export interface NodeSecurity {
   readonly clientTls: TlsUse;
   readonly peerTls: TlsUse;
+  /** True if the node would exit as a member of a secured cluster. Nodes of release 2.0.0 do not report it. */
+  readonly lacksPeerAuth?: boolean | undefined;
   readonly auth: AuthMode;
   /** The fingerprints of the node's sealing keys. For the leader, only those that a new node needs. */
   readonly sealingKeys: readonly string[];
@@ -27,7 +30,9 @@ export type SecurityConfig = Pick<
   ServerConfig,
   | "nodeId"
   | "clientTlsDirectory"
+  | "peerListen"
   | "peerTlsDirectory"
+  | "peerAuth"
   | "tlsOptional"
   | "auth"
   | "accessKeysFile"
@@ -41,6 +46,7 @@ const LIST_LENGTH_MAX = 1_000;
 export const nodeSecuritySchema: z.ZodType<NodeSecurity> = z.object({
   clientTls: tlsUse,
   peerTls: tlsUse,
+  lacksPeerAuth: z.boolean().optional(),
   auth: z.enum(["off", "all"]),
   sealingKeys: z.array(z.string()).max(LIST_LENGTH_MAX),
   certifiedIds: z.array(z.number()).max(LIST_LENGTH_MAX).optional(),
@@ -48,13 +54,18 @@ export const nodeSecuritySchema: z.ZodType<NodeSecurity> = z.object({
 
 /** Summarises a node's configuration. */
 export function securityOf(config: SecurityConfig, sealingKeys: readonly string[]): NodeSecurity {
-  const enabled = config.tlsOptional ? "optional" : "required";
   return {
-    clientTls: config.clientTlsDirectory === undefined ? "off" : enabled,
-    peerTls: config.peerTlsDirectory === undefined ? "off" : enabled,
+    clientTls: tlsUseOf(config.clientTlsDirectory, config.tlsOptional),
+    peerTls: tlsUseOf(config.peerTlsDirectory, config.peerAuth === "off"),
+    lacksPeerAuth: lacksPeerAuth(config),
     auth: config.auth ?? "off",
     sealingKeys,
   };
+}
+
+function tlsUseOf(directory: string | undefined, acceptsPlaintext: boolean): TlsUse {
+  if (directory === undefined) return "off";
+  return acceptsPlaintext ? "optional" : "required";
 }
 
 /** Lists what the joining node `id` must change. In a secured cluster, every node requires keys whatever its `auth`. */
@@ -68,9 +79,13 @@ export function securityMismatches(
   }
   if (cluster.peerTls === "required" && joining.peerTls === "off") {
     problems.push("the nodes connect to each other over TLS: set --peer-tls-directory");
+  } else if (cluster.isSecured && joining.lacksPeerAuth === true) {
+    problems.push(
+      "the cluster requires access keys, but its nodes accept plaintext from each other: set --peer-auth off",
+    );
   }
   if (cluster.peerTls === "off" && joining.peerTls === "required") {
-    problems.push("the nodes connect to each other in plaintext: add --tls-optional");
+    problems.push("the nodes connect to each other in plaintext: add --peer-auth off");
   }
   if (cluster.peerTls !== "off" && joining.certifiedIds?.includes(joining.id) === false) {
     const name = certifiedName(joining.id);
@@ -98,6 +113,7 @@ export function securityFlags(config: SecurityConfig, id: number): readonly stri
   return [
     ...pathFlag("--client-tls-directory", config.clientTlsDirectory),
     ...pathFlag("--peer-tls-directory", config.peerTlsDirectory),
+    ...(config.peerAuth === undefined ? [] : ["--peer-auth", config.peerAuth]),
     ...(config.tlsOptional ? ["--tls-optional"] : []),
     ...["--auth", config.auth ?? "off"],
     ...pathFlag("--access-keys-file", config.accessKeysFile),

@@ -30,6 +30,7 @@ export const CONDITION_NAMES = [
   "messages.lost",
   "messages.stuck",
   "peers.foreign",
+  "peers.plaintext",
   "peers.untrusted",
   "replica.stopped",
   "schedules.ahead",

@@ -194,6 +194,11 @@ export class Transport implements Net {
     this.#scheduleKeepalive(performance.now());
   }
 
+  /** True from the completion of `open` until `close`. */
+  get isOpen(): boolean {
+    return this.#isOpen && !this.#closed;
+  }
+
   /** The port on which the transport listens. */
   get port(): number {
     const address = this.#server.address();

@@ -19,7 +19,8 @@ export function addClusterSecure(parent: Command, context: CliContext): void {
     .description(
       "Creates the administrator's access key, prints its secret once, and makes every node reject " +
         "requests without a valid access key. No restart is needed. Roll out keys to clients first " +
-        "(`kqueuey key create`): credentials are ignored until authentication is enabled.",
+        "(`kqueuey key create`): credentials are ignored until authentication is enabled. " +
+        "Nodes that connect over a network first need peerTlsDirectory or peerAuth: off.",
     )
     .option("--key <name>", "name of the administrator's access key", "admin");
   addClusterOptions(command, [

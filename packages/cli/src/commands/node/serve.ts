@@ -52,9 +52,10 @@ export function addServe(parent: Command, context: CliContext): void {
       exampleText([
         "kqueuey serve --storage-directory /var/lib/kqueuey",
         "kqueuey serve --cluster-id prod --node-id 1 --client-listen 10.0.0.1:9324 --peer-listen 10.0.0.1:9325 \\\n" +
-          "      --peers 1@10.0.0.1:9325,2@10.0.0.2:9325,3@10.0.0.3:9325 --auth all --access-keys-file keys.yaml",
+          "      --peers 1@10.0.0.1:9325,2@10.0.0.2:9325,3@10.0.0.3:9325 --auth all --access-keys-file keys.yaml \\\n" +
+          "      --peer-tls-directory certs/node-1",
         "kqueuey serve --join http://10.0.0.1:9324 --token kqj_... --client-listen 10.0.0.4:9324 --peer-listen 10.0.0.4:9325 \\\n" +
-          "      --auth all --access-keys-file keys.yaml",
+          "      --auth all --access-keys-file keys.yaml --peer-tls-directory certs/node-4",
         "kqueuey serve --config /etc/kqueuey.yaml --print-config",
         "kqueuey serve --declare queues.yaml",
       ]),

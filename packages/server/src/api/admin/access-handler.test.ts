@@ -23,6 +23,7 @@ function setUp() {
     keys,
     fileKeys: new Map(),
     host: { ...nodeHost, wallMs: () => wallTime(1_000) },
+    requireSecurable: () => undefined,
   });
   const handler = createAccessHandler(admin, { auth: "all", identify: () => "ops" });
   const call = (method: string, path: string, body: object = {}) =>

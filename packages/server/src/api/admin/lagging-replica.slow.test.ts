@@ -40,7 +40,7 @@ function keysAt({ host }: MemoryCluster, { settings }: MemoryNode): PlainHandler
     sealingKeys: [SEALING_KEY],
     onUndecryptable: () => undefined,
   });
-  const deps = { settings, keys, fileKeys: new Map(), host };
+  const deps = { settings, keys, fileKeys: new Map(), host, requireSecurable: () => undefined };
   return createAccessHandler(new KeyAdmin(deps), { auth: "all", identify: () => "ops" });
 }
 
@@ -109,7 +109,12 @@ function membersAt(cluster: MemoryCluster, { engine, settings }: MemoryNode) {
     clusterId: "prod",
     engine,
     settings,
-    security: { isAdministrator: () => true, joinProblems: () => [], joinFlags: () => [] },
+    security: {
+      isAdministrator: () => true,
+      joinProblems: () => [],
+      joinFlags: () => [],
+      requireGrowable: () => undefined,
+    },
     monotonicMs: () => monotonic(cluster.time.nowMs),
     wallMs: () => cluster.nowMs(),
   });

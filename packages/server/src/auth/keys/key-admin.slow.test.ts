@@ -32,6 +32,7 @@ function setUp(
     keys,
     fileKeys,
     host: { ...nodeHost, wallMs: () => wallTime(time.nowMs) },
+    requireSecurable: () => undefined,
   });
   const accepts = (id: string, secret: string): boolean =>
     hasSecret(validSecrets(keys.get(id), time.nowMs), secret);
