@@ -48,11 +48,15 @@ accessKeysSecret: ""
 # A new release needs either accessKeysSecret or this value. `off` lets anyone who can reach the pods use every queue.
 # `all` requires access keys, whose file you provide in another way.
 auth: ""
+# The peer port checks no access keys, so a release with keys needs either tls.peerSecret or the value `off` here. `off`
+# lets anyone who can reach that port read and change all data, so a NetworkPolicy or a service mesh must protect it.
+# A running release gets peer TLS in two upgrades: the first sets both values, and the second removes this one.
+peerAuth: ""
 # The name of a Secret with the entry sealing.key, which encrypts the secrets of access keys on disk and in backups.
 sealingKeySecret: ""
 
-# Whether a NetworkPolicy admits only the release's own pods to the peer port. The client port stays open to everyone.
-# If this is unset, a new release gets the policy, and an upgrade neither adds nor removes it.
+# Whether a NetworkPolicy admits only the release's own pods to the peer port. The client port and the probe port
+# stay open to everyone. If this is unset, a new release gets the policy, and an upgrade neither adds nor removes it.
 networkPolicy: null
 
 # The location of hourly backups: s3://bucket/prefix with credentials from envFrom or the service account, or the path of

@@ -21,7 +21,7 @@ const KINDS = ["NetworkPolicy", "PodDisruptionBudget", "Service", "Service", "St
 
 test.for([
   { values: "", kinds: KINDS },
-  { values: "initialNodes=3,nodes=5,accessKeysSecret=keys", kinds: ["Job", ...KINDS] },
+  { values: "initialNodes=3,nodes=5,accessKeysSecret=keys,peerAuth=off", kinds: ["Job", ...KINDS] },
   {
     values: "tls.clientSecret=clients,tls.peerSecret=peers,serviceMonitor.enabled=true",
     kinds: [...KINDS, "ServiceMonitor"].toSorted(),
@@ -30,7 +30,7 @@ test.for([
     values: [
       "accessKeysSecret=keys,sealingKeySecret=keys,maintenance=true,nodeSelector.disk=ssd",
       "imagePullSecrets[0].name=registry,tolerations[0].operator=Exists,podAnnotations.a=b",
-      "hostSpread=required,podLabels.a=b",
+      "hostSpread=required,podLabels.a=b,tls.peerSecret=peers",
       "extraEnv[0].name=A,extraEnv[0].value=b,envFrom[0].secretRef.name=s3",
       "extraVolumes[0].name=v,extraVolumeMounts[0].name=v,extraVolumeMounts[0].mountPath=/v",
       "serviceMonitor.enabled=true,serviceMonitor.accessKeySecret=watch,serviceMonitor.queues={a}",

@@ -20,6 +20,7 @@ const OPEN_COMMIT = releaseOf("1.3.0").commit;
 const PODS = ["orders-0", "orders-1", "orders-2"];
 const POD_SPEC = "{.spec.template.spec}";
 const NO_CHOICE = "choose how clients authenticate";
+const NO_PEER_CHOICE = "choose how the nodes authenticate each other";
 const WAIT_MS = 120_000;
 
 let started: Promise<ControlPlane> | undefined;
@@ -217,10 +218,35 @@ test.for([
     const { installEarlier, setting, upgrade } = await openNamespace(`closed-${name}`, skip);
     await installEarlier(OPEN_COMMIT, values);
     await expect(upgrade("--reset-values")).rejects.toThrow(NO_CHOICE);
-    await upgrade(`--set=${values}`);
+    await expect(upgrade(`--set=${values}`)).rejects.toThrow(NO_PEER_CHOICE);
+    await upgrade(`--set=${values},peerAuth=off`);
     expect(await setting("KQUEUEY_AUTH")).toBe(mode);
   },
 );
+
+test("a release of 2.0.0 with access keys changes no pod until it has a peer setting, and gets peer TLS in two upgrades", async ({
+  skip,
+}) => {
+  const { helm, installEarlier, read, setting, upgrade } = await openNamespace("peers", skip);
+  await installEarlier(releaseOf("2.0.0").commit, "accessKeysSecret=keys");
+  const before = await read("statefulset/orders", POD_SPEC);
+  await expect(upgrade("--reuse-values")).rejects.toThrow(NO_PEER_CHOICE);
+  await expect(upgrade("--reuse-values", "--set=tls.peerSecret=peers")).rejects.toThrow(
+    "the running nodes have no peer certificate",
+  );
+  expect(await read("statefulset/orders", POD_SPEC)).toBe(before);
+
+  await upgrade("--reuse-values", "--set=peerAuth=off");
+  expect(await setting("KQUEUEY_PEER_AUTH")).toBe("off");
+  // The image of 2.0.0 would exit if the rollback left the variable in place.
+  await helm("rollback", "orders", "1", "--no-hooks");
+  expect(await read("statefulset/orders", POD_SPEC)).toBe(before);
+
+  await upgrade("--reuse-values", "--set=tls.peerSecret=peers,peerAuth=off");
+  await upgrade("--reuse-values", "--set=peerAuth=");
+  expect(await setting("KQUEUEY_PEER_TLS_DIRECTORY")).toBe("/tls/peers");
+  expect(await setting("KQUEUEY_PEER_AUTH")).toBe("");
+});
 
 test("a new release needs a choice of authentication, and keeps its NetworkPolicy until it is turned off", async ({
   skip,

@@ -9,6 +9,13 @@ import { CHART, renderObjects } from "./manifests.ts";
 
 const templateOf = (object: unknown): unknown => at(at(object, "spec"), "template");
 const podOf = (object: unknown): unknown => at(templateOf(object), "spec");
+const NO_PEER_CHOICE = /set tls.peerSecret, or set peerAuth: off.*without downtime/;
+
+/** Returns the values that the nodes' container has for the variable `name`. */
+function valuesOf(name: string, objects: Readonly<Record<string, unknown>>): unknown[] {
+  const env = listAt(listAt(podOf(objects["StatefulSet/orders"]), "containers")[0], "env");
+  return env.filter((each) => at(each, "name") === name).map((each) => at(each, "value"));
+}
 
 test.for([
   ["accessKeySecret", "accessKeysSecret"],
@@ -16,6 +23,7 @@ test.for([
   ["access_keys_secret", "accessKeysSecret"],
   ["accessKeysSecretName", "accessKeysSecret"],
   ["saelingKeySecret", "sealingKeySecret"],
+  ["peersAuth", "peerAuth"],
   ["tls.clientsSecret", "tls.clientSecret"],
 ])("the value %s is refused as a near miss of %s", async ([name, meant], { skip }) => {
   await expect(renderObjects(`${name}=x`, skip)).rejects.toThrow(`${name}: did you mean ${meant}?`);
@@ -29,11 +37,28 @@ test.for([
   ["auth=null,config.KQUEUEY_AUTH=all", ["all"]],
   ["auth=null,extraEnv[0].name=KQUEUEY_AUTH,extraEnv[0].value=all", ["all"]],
 ] as const)("the values %s give the nodes the mode %s", async ([values, modes], { skip }) => {
-  const pod = podOf((await renderObjects(values, skip))["StatefulSet/orders"]);
-  const env = listAt(listAt(pod, "containers")[0], "env");
-  const variables = env.filter((each) => at(each, "name") === "KQUEUEY_AUTH");
-  expect(variables.map((each) => at(each, "value"))).toEqual(modes);
+  const objects = await renderObjects(`${values},tls.peerSecret=peers`, skip);
+  expect(valuesOf("KQUEUEY_AUTH", objects)).toEqual(modes);
 });
+
+test.for([
+  ["auth=off", []],
+  ["auth=off,peerAuth=off", ["off"]],
+  ["accessKeysSecret=keys,tls.peerSecret=peers", []],
+  ["accessKeysSecret=keys,tls.peerSecret=peers,image.tag=2.0.0", []],
+  ["accessKeysSecret=keys,config.KQUEUEY_PEER_TLS_DIRECTORY=/own", []],
+  ["accessKeysSecret=keys,peerAuth=off", ["off"]],
+  ["accessKeysSecret=keys,peerAuth=false,tls.peerSecret=peers", ["off"]],
+  ["accessKeysSecret=keys,config.KQUEUEY_PEER_AUTH=false", ["off"]],
+  ["accessKeysSecret=keys,extraEnv[0].name=KQUEUEY_PEER_AUTH,extraEnv[0].value=off", ["off"]],
+] as const)(
+  "the values %s give the nodes the peerAuth %j, and the chart generates no certificate",
+  async ([values, expected], { skip }) => {
+    const objects = await renderObjects(values, skip);
+    expect(valuesOf("KQUEUEY_PEER_AUTH", objects)).toEqual(expected);
+    expect(Object.keys(objects).filter((name) => name.startsWith("Secret/"))).toEqual([]);
+  },
+);
 
 test.for([
   ["auth=null", /accessKeysSecret.*auth: off/],
@@ -42,6 +67,13 @@ test.for([
   ["auth=off,accessKeysSecret=keys", /accessKeysSecret is set but auth is off/],
   ["auth=keys", /auth must be off or all/],
   ["auth=true", /auth must be off or all/],
+  ["accessKeysSecret=keys", NO_PEER_CHOICE],
+  ["accessKeysSecret=keys,tls.clientSecret=clients,networkPolicy=true", NO_PEER_CHOICE],
+  ["auth=all,envFrom[0].secretRef.name=keys", NO_PEER_CHOICE],
+  ["config.KQUEUEY_AUTH=all", NO_PEER_CHOICE],
+  ["extraEnv[0].name=KQUEUEY_AUTH,extraEnv[0].value=all", NO_PEER_CHOICE],
+  ["peerAuth=true", /peerAuth must be off or empty/],
+  ["peerAuth=off,image.tag=2.0.0", /use the chart of 2.0.0/],
   ["networkPolicy.enabled=false", /networkPolicy must be true or false/],
 ] as const)("a new release does not render with the values %s", async ([values, why], { skip }) => {
   await expect(renderObjects(values, skip)).rejects.toThrow(why);
@@ -56,7 +88,7 @@ test("the NetworkPolicy admits only the release's nodes to the peer port, and ca
     podSelector: nodes,
     policyTypes: ["Ingress"],
     ingress: [
-      { ports: [{ port: 9324, protocol: "TCP" }] },
+      { ports: [9324, 9326].map((port) => ({ port, protocol: "TCP" })) },
       { ports: [{ port: 9325, protocol: "TCP" }], from: [{ podSelector: nodes }] },
     ],
   });
@@ -111,7 +143,9 @@ test("helm template adds preferred anti-affinity to the user's rules, unless hos
 test("Argo CD runs a hook that needs Secrets in their wave, and before the StatefulSet", async ({
   skip,
 }) => {
-  expect(await renderObjects("initialNodes=3,accessKeysSecret=keys", skip)).toMatchObject({
+  expect(
+    await renderObjects("initialNodes=3,accessKeysSecret=keys,peerAuth=off", skip),
+  ).toMatchObject({
     "Job/orders-scale-down": { metadata: { annotations: { "argocd.argoproj.io/hook": "Sync" } } },
     "StatefulSet/orders": { metadata: { annotations: { "argocd.argoproj.io/sync-wave": "1" } } },
   });

@@ -49,7 +49,9 @@ and used the release's name as the id. `helm template` cannot look anything up, 
 {{- $container := first (dig "spec" "containers" (list dict) $pod) -}}
 {{- $_ := set $result "hasPods" (not (empty $pod)) -}}
 {{- $_ := set $result "auth" (include "kqueuey.authSource" $container) -}}
+{{- $_ := set $result "hasPlaintextPeers" (and $result.hasPods (empty $container.envFrom)) -}}
 {{- range $container.env -}}
+{{- if has .name (list "KQUEUEY_PEER_TLS_DIRECTORY" "KQUEUEY_CONFIG") }}{{ $_ := set $result "hasPlaintextPeers" false }}{{ end -}}
 {{- if and (eq .name "KQUEUEY_PEERS") .value }}{{ $initialNodes = len (splitList "," .value) }}{{ end -}}
 {{- end -}}
 {{- if $set -}}
@@ -142,13 +144,14 @@ creates any object, even in the first sync. Such a hook therefore runs in the de
 {{- if .Values.tls.clientSecret }}{{ $_ := set $settings "KQUEUEY_CLIENT_TLS_DIRECTORY" "/tls/clients" }}{{ end -}}
 {{- if .Values.tls.peerSecret }}{{ $_ := set $settings "KQUEUEY_PEER_TLS_DIRECTORY" "/tls/peers" }}{{ end -}}
 {{- with include "kqueuey.auth" . }}{{ $_ := set $settings "KQUEUEY_AUTH" . }}{{ end -}}
+{{- with include "kqueuey.authText" .Values.peerAuth }}{{ $_ := set $settings "KQUEUEY_PEER_AUTH" . }}{{ end -}}
 {{- if .Values.accessKeysSecret -}}
 {{- $_ := set $settings "KQUEUEY_ACCESS_KEYS_FILE" "/secrets/access-keys/access-keys.yaml" -}}
 {{- end -}}
 {{- if .Values.sealingKeySecret }}{{ $_ := set $settings "KQUEUEY_SEALING_KEY_FILE" "/secrets/sealing-key/sealing.key" }}{{ end -}}
 {{- with .Values.backupTo }}{{ $_ := set $settings "KQUEUEY_BACKUP_TO" . }}{{ end -}}
 {{- range $name, $value := .Values.config }}{{ $_ := set $settings $name $value }}{{ end -}}
-{{- if hasKey $settings "KQUEUEY_AUTH" }}{{ $_ := set $settings "KQUEUEY_AUTH" (include "kqueuey.authText" $settings.KQUEUEY_AUTH) }}{{ end -}}
+{{- range $name, $value := pick $settings "KQUEUEY_AUTH" "KQUEUEY_PEER_AUTH" }}{{ $_ := set $settings $name (include "kqueuey.authText" $value) }}{{ end -}}
 {{- range .Values.extraEnv }}{{ $_ := unset $settings .name }}{{ end -}}
 {{- range $name, $value := $settings }}
 {{- /* Helm reads every number in a values file as a float, and would print a large one with an exponent. */}}

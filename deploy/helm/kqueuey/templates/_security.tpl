@@ -45,6 +45,30 @@ off
 {{- end }}
 
 {{/*
+Fails if the nodes would exit because of their peer settings, or if a restarted node could not connect to the others. The
+chart generates no certificate, because a tool that uses `helm template` would replace it in every sync. A release whose
+authentication mode the chart cannot read counts as one with access keys.
+*/}}
+{{- define "kqueuey.checkPeerPort" -}}
+{{- $installed := include "kqueuey.installed" . | fromYaml -}}
+{{- $settings := include "kqueuey.settings" . | fromYaml -}}
+{{- range .Values.extraEnv }}{{ $_ := set $settings .name (include "kqueuey.authText" .value | default "hidden") }}{{ end -}}
+{{- $peerAuth := $settings.KQUEUEY_PEER_AUTH | default "" -}}
+{{- $hasTls := hasKey $settings "KQUEUEY_PEER_TLS_DIRECTORY" -}}
+{{- $isRolling := and (gt (int $installed.nodes) 1) (ne (toString .Values.updateStrategy) "OnDelete") (not .Values.maintenance) -}}
+{{- $steps := "To turn on peer TLS in a running release without downtime, upgrade it with both tls.peerSecret and peerAuth: off, and then again without peerAuth. See docs/operate/kubernetes.md" -}}
+{{- if not (has $peerAuth (list "" "off" "hidden")) -}}
+{{- fail (printf "peerAuth must be off or empty, not %s" $peerAuth) -}}
+{{- else if and $peerAuth (eq (toString .Values.image.tag) "2.0.0") -}}
+{{- fail "the image 2.0.0 exits because it does not know the setting peerAuth: use the chart of 2.0.0 with that image, for example with helm rollback" -}}
+{{- else if not (or $peerAuth $hasTls (eq (toString $settings.KQUEUEY_AUTH) "off")) -}}
+{{- fail (printf "choose how the nodes authenticate each other, because the peer port checks no access keys: set tls.peerSecret, or set peerAuth: off if a NetworkPolicy or a service mesh protects that port. %s" $steps) -}}
+{{- else if and $hasTls (not $peerAuth) $installed.hasPlaintextPeers $isRolling -}}
+{{- fail (printf "the running nodes have no peer certificate, so a node that requires one could not connect to them. %s" $steps) -}}
+{{- end -}}
+{{- end }}
+
+{{/*
 Is not empty if the release has a NetworkPolicy. An upgrade adds none by default, because policies are additive: this one
 would open the client port to callers that the operator's own policies keep out.
 */}}

@@ -5,10 +5,10 @@ would leave the peer port in plaintext. Other unknown names pass, because parent
 {{- define "kqueuey.checkValueNames" -}}
 {{- $sections := dict
   "" (list "nodes" "initialNodes" "clusterId" "image" "imagePullSecrets" "config" "storage" "resources" "tls"
-    "auth" "accessKeysSecret" "sealingKeySecret" "networkPolicy" "backupTo" "updateStrategy" "maintenance" "drainNotice"
-    "terminationGracePeriodSeconds" "hostSpread" "topologyKeys" "podSecurityContext" "nodeSelector" "tolerations"
-    "affinity" "priorityClassName" "serviceAccountName" "podLabels" "podAnnotations" "extraEnv" "envFrom" "extraVolumes"
-    "extraVolumeMounts" "scaleDownPodAnnotations" "serviceMonitor")
+    "auth" "peerAuth" "accessKeysSecret" "sealingKeySecret" "networkPolicy" "backupTo" "updateStrategy" "maintenance"
+    "drainNotice" "terminationGracePeriodSeconds" "hostSpread" "topologyKeys" "podSecurityContext" "nodeSelector"
+    "tolerations" "affinity" "priorityClassName" "serviceAccountName" "podLabels" "podAnnotations" "extraEnv" "envFrom"
+    "extraVolumes" "extraVolumeMounts" "scaleDownPodAnnotations" "serviceMonitor")
   "image." (list "repository" "tag" "pullPolicy")
   "storage." (list "size" "className")
   "tls." (list "clientSecret" "peerSecret")

@@ -1,6 +1,7 @@
 {{- $installed := include "kqueuey.installed" . | fromYaml }}
 {{- $settings := include "kqueuey.settings" . | fromYaml }}
 {{- include "kqueuey.checkSize" . }}
+{{- include "kqueuey.checkPeerPort" . }}
 {{- if not (has (.Values.updateStrategy | default "RollingUpdate") (list "RollingUpdate" "OnDelete")) }}
 {{- fail (printf "updateStrategy must be RollingUpdate or OnDelete, not %v" .Values.updateStrategy) }}
 {{- end }}
