@@ -21,7 +21,7 @@ test.for([{ ids: [1] }, { ids: [2, 3] }])(
     await using client = createClient({ endpoints: cluster.endpoints, timeoutMs: 60_000 });
     await waitForGroups(client, 3);
     await expectForwarding(cluster);
-    await expectNoParents(cluster);
+    await expectParents(cluster);
   },
 );
 
@@ -41,13 +41,17 @@ async function expectForwarding(cluster: Cluster): Promise<void> {
   }
 }
 
-/** A node of the previous release would ignore the number of children, and deliver the parent at once. */
-async function expectNoParents(cluster: Cluster): Promise<void> {
+/** Expects that every node stores a parent, which is not delivered before its child in another group has ended. */
+async function expectParents(cluster: Cluster): Promise<void> {
   for (const url of cluster.endpoints) {
     await using caller = createClient({ endpoints: [url], discover: false, timeoutMs: 60_000 });
-    const parent = { queue: "one", body: "parent", key: "k" };
-    const fanOut = caller.fanOut({ parent, children: [{ queue: "two", body: "child" }] });
-    await expect(fanOut).rejects.toMatchObject({ code: "UNSUPPORTED" });
-    expect(await caller.describeQueue("one")).toMatchObject({ available: 0, delayed: 0 });
+    const parent = { queue: "one", body: "parent", key: url };
+    await caller.fanOut({ parent, children: [{ queue: "two", body: "child" }] });
+    expect(await caller.queue("one").receive()).toEqual([]);
+    for (const [name, text] of Object.entries({ two: "child", one: "parent" })) {
+      const messages = await caller.queue(name).receive({ waitMs: 20_000 });
+      expect(messages).toMatchObject([{ text }]);
+      await caller.queue(name).tombstone(messages);
+    }
   }
 }
