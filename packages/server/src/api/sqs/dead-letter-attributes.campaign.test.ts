@@ -38,20 +38,14 @@ test("the dead letters of subscriptions that share a queue each have their own c
   }
 });
 
-test.each([
-  [6, undefined],
-  [7, ABSENT],
-])(
-  "at level %i, each dead letter of a batch has the last error: %s",
-  async (pinnedLevel, reason) => {
-    const bench = await open(new PublishBench({ nodes: 3, pinnedLevel }));
-    await bench.publish("t", [message("a"), message("b")]);
-    expect((await bench.drain("dead")).map(({ lastFailure }) => lastFailure)).toEqual([
-      reason,
-      reason,
-    ]);
-  },
-);
+test("each dead letter of a batch has the last error", async () => {
+  const bench = await open(new PublishBench({ nodes: 3 }));
+  await bench.publish("t", [message("a"), message("b")]);
+  expect((await bench.drain("dead")).map(({ lastFailure }) => lastFailure)).toEqual([
+    ABSENT,
+    ABSENT,
+  ]);
+});
 
 test("a redriven dead letter has no error attributes", async () => {
   const bench = await open();

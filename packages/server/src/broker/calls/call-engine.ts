@@ -4,7 +4,7 @@
  */
 
 import type { GroupId } from "@kqueuey/base";
-import { firstLevelWith, LEVEL_MIN, type QueueMachine } from "@kqueuey/queue";
+import { LEVEL_MIN, type QueueMachine } from "@kqueuey/queue";
 import { METADATA_GROUP, type NodeEngine } from "@kqueuey/replica";
 
 /** The state of a replica that a call reads without asking the leader. It may be stale. */
@@ -34,12 +34,4 @@ export interface CallEngine
  */
 export function servedLevel(engine: Pick<CallEngine, "replica">): number {
   return Math.max(LEVEL_MIN, engine.replica(METADATA_GROUP)?.machine.level ?? LEVEL_MIN);
-}
-
-/** Whether this node knows that the cluster has reached the feature level that introduces a rule. */
-export function hasReached(
-  engine: Pick<CallEngine, "replica">,
-  rule: Parameters<typeof firstLevelWith>[0],
-): boolean {
-  return servedLevel(engine) >= firstLevelWith(rule);
 }

@@ -5,7 +5,6 @@ import { type CatalogueEntry, messageId, messageIdBytes, PARTIAL_SEARCH } from "
 import type { InspectedMessage, InspectQuery, InspectResult } from "@kqueuey/replica";
 import type { CallContext } from "../broker.ts";
 import { withChildSignal } from "../call-signal.ts";
-import { hasReached } from "./call-engine.ts";
 import { callEngine, ignoreNotFound, queueNotFound, unexpectedReply } from "./engine-call.ts";
 import { type Holder, holdersOf } from "./holders.ts";
 import type { MessageCalls, QueueCalls } from "./queue-calls.ts";
@@ -74,8 +73,7 @@ export async function findMessage(
   { needsOrder = false }: { readonly needsOrder?: boolean } = {},
 ): Promise<FoundMessage> {
   const { context, queue, location } = call;
-  const canOmitOrder = !needsOrder && hasReached(calls.engine, "rotatesGroups");
-  const query: Search = { kind: canOmitOrder ? "find" : "explain", id };
+  const query: Search = { kind: needsOrder ? "explain" : "find", id };
   if (location.partitions !== undefined) await calls.confirmLocation(context, queue, location);
   const here = await search(calls, call, query);
   const { response } = here;

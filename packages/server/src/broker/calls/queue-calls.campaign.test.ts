@@ -1,7 +1,7 @@
 /** Tests when the broker uses the local replica, when it asks the leader, and how it recovers from stale data. */
-import { encodeUtf8, groupId, must } from "@kqueuey/base";
+import { ByteWriter, encodeUtf8, groupId, must } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import { queueId } from "@kqueuey/queue";
+import { encodeRaiseLevel, LEVEL_MAX, LEVEL_MIN, NO_REQUEST_ID, queueId } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { expect, test } from "vitest";
 import { EngineSpy } from "../../../test/engine-spy.ts";
@@ -155,4 +155,17 @@ test("a follower resolves queue names at the leader, not from its own replica", 
   calls.directory.nameOf = () => "a stale name";
   const location = { queueId: queueId(1), group: groupId(0) };
   expect(await calls.directory.nameAtLeader(location, undefined)).toBe("dead");
+});
+
+test("a command of a feature level that the cluster lacks is refused with the next step", async () => {
+  const { node } = new MemoryCluster({ pinnedLevel: LEVEL_MIN });
+  const writer = new ByteWriter();
+  encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: LEVEL_MAX });
+  const calls = new QueueCalls(node.engine, node.host);
+  await expect(calls.propose(call, { group: METADATA_GROUP }, writer.take())).rejects.toMatchObject(
+    {
+      code: "UNSUPPORTED",
+      message: `this call requires feature level ${LEVEL_MAX}: upgrade all nodes, then run kqueuey cluster upgrade`,
+    },
+  );
 });

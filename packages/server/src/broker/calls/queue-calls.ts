@@ -27,7 +27,7 @@ import { METADATA_GROUP } from "@kqueuey/replica";
 import type { Host } from "../../host/host-port.ts";
 import type { CallContext } from "../broker.ts";
 import type { CallSignal } from "../call-signal.ts";
-import { type CallEngine, hasReached, servedLevel } from "./call-engine.ts";
+import { type CallEngine, servedLevel } from "./call-engine.ts";
 import { ClusterSecret } from "./cluster-secret.ts";
 import {
   AppliedToDeletedQueueError,
@@ -311,17 +311,6 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
     const reply = await callEngine(this.engine, group, request, this.host);
     if (reply.kind !== "outcome") throw unexpectedReply(reply);
     return reply.outcome;
-  }
-
-  /** Throws UNSUPPORTED unless the cluster has the feature level of a rule. `action` is the subject of the error. */
-  async requireRule(
-    { signal }: CallContext,
-    rule: Parameters<typeof hasReached>[1],
-    action: string,
-  ): Promise<void> {
-    if (hasReached(this.engine, rule)) return;
-    await callEngine(this.engine, METADATA_GROUP, { kind: "catchUp", caller: signal });
-    if (!hasReached(this.engine, rule)) throw levelTooLow(action);
   }
 
   /** Returns true if this node knows that every member can read the command. */

@@ -463,17 +463,4 @@ describe("refusals", () => {
     const page = await bench.run((broker) => broker.exportMessages(context(), "parents", query));
     expect(page.messages.map(({ obstacle }) => obstacle)).toEqual(["parent", "parent", "child"]);
   });
-
-  test("the options need feature level 10", async () => {
-    const bench = new FanInBench({ pinnedLevel: 9 });
-    await bench.create("q");
-    const unsupported = "a parent or a child requires feature level 10";
-    for (const job of [{ children: 1 }, { parent }])
-      expect(await bench.outcomes("q", [message("x", { job })])).toEqual([containing(unsupported)]);
-    await bench.sendOne("q", "job");
-    const messages = [{ queue: "q", message: heir }];
-    await expect(bench.complete("q", await bench.receiveOne("q"), { messages })).rejects.toThrow(
-      unsupported,
-    );
-  });
 });

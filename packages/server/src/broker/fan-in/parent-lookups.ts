@@ -24,7 +24,6 @@ export class ParentLookups {
   readonly #context: CallContext;
   /** By the parent's queue and id. An error is the reason why the parent accepts no children. */
   readonly #parents = new Map<string, Promise<WaitingParent | KQueueyError>>();
-  #levelCheck: Promise<void> | undefined;
 
   constructor(calls: QueueCalls, context: CallContext) {
     this.#calls = calls;
@@ -37,8 +36,6 @@ export class ParentLookups {
    */
   async prepare(queue: string, given: NewMessage, isFollowUp: boolean): Promise<NewMessage> {
     if (!usesFanIn(given.job)) return given;
-    this.#levelCheck ??= this.#calls.requireRule(this.#context, "hasFanIn", "a parent or a child");
-    await this.#levelCheck;
     const problem = describeInvalidFanIn(given, { isFifo: isFifoQueueName(queue), isFollowUp });
     if (problem !== undefined) return { refusal: invalid(problem), ...given };
     if (given.job?.parent === undefined) return given;

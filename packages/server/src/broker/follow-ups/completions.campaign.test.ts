@@ -106,19 +106,16 @@ function watchCommands(
   return kinds;
 }
 
-test.each([
-  [LEVEL_MIN, [COMMAND.complete, COMMAND.complete]],
-  [LEVEL_MAX, [COMMAND.completeBatch]],
-])(
-  "at level %i, a batch with a request id has the commands %j, and its retry stores nothing twice",
-  async (pinnedLevel, commands) => {
+test.each([LEVEL_MIN, LEVEL_MAX])(
+  "at level %i, a batch with a request id is one command, and its retry stores nothing twice",
+  async (pinnedLevel) => {
     const bench = await new Bench({ pinnedLevel }).setUp();
     const entries = await bench.entriesFor([TO_QUEUE, { ...TO_QUEUE, queue: "missing" }, TO_TOPIC]);
     const expected = ["effective", "QUEUE_NOT_FOUND", "effective"];
     const { follower } = bench.cluster;
     const kinds = watchCommands(follower);
     expect(await bench.completeJointly(entries, follower)).toEqual(expected);
-    expect(kinds).toEqual(commands);
+    expect(kinds).toEqual([COMMAND.completeBatch]);
     await bench.run((broker) => broker.deleteTopic(context(), "next"));
     bench.failOver("q");
     expect(await bench.completeJointly(entries)).toEqual(expected);

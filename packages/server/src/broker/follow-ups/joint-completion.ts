@@ -19,7 +19,6 @@ import {
   requestIdAtPartition,
   SETTLED,
 } from "@kqueuey/queue";
-import { hasReached } from "../calls/call-engine.ts";
 import { wasApplied } from "../calls/command-outcomes.ts";
 import type { Holder } from "../calls/holders.ts";
 import type { QueueCall } from "../calls/message-finder.ts";
@@ -96,9 +95,8 @@ export class JointCompletion {
     return this.#results?.[position] === SETTLED.ok;
   }
 
-  /** Proposes the command, unless the cluster's level is too low or the batch is too large. */
+  /** Proposes the command, unless the batch is too large. */
   async propose(targets: FollowUpTargets): Promise<void> {
-    if (!hasReached(this.#deps.calls.engine, "hasJointCompletions")) return;
     const completions = await Promise.all(
       this.#deliveries.map((each) => this.#prepare(each, targets)),
     );

@@ -47,27 +47,6 @@ test.each([LEVEL_MIN, LEVEL_MAX])(
   },
 );
 
-test("a level that counts no interruptions refuses to flag a lease or to release it as interrupted", async () => {
-  const bench = new JobBench({ nodes: 3, pinnedLevel: 9 });
-  await bench.create("q");
-  await bench.sendOne("q", "job");
-  const { receiptHandle } = must((await bench.receive("q", OPTIONS))[0], "a message");
-  const flag = {
-    receiptHandle,
-    visibilityTimeoutMs: 0,
-    keepsDeadline: true,
-    isStopping: true,
-  } as const;
-  const release = { receiptHandle, delayMs: 0, isInterrupted: true } as const;
-  const refusal = { code: "UNSUPPORTED" };
-  await expect(bench.run((broker) => broker.extend(context(), "q", [flag]))).rejects.toMatchObject(
-    refusal,
-  );
-  await expect(
-    bench.run((broker) => broker.release(context(), "q", [release])),
-  ).rejects.toMatchObject(refusal);
-});
-
 test("an interruption that is also postponed, final or a hold fails alone", async () => {
   const bench = new JobBench({ nodes: 3 });
   await bench.create("q");

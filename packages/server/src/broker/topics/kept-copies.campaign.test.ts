@@ -1,7 +1,7 @@
 /** Tests that native subscriptions drop no copy, and that those of SNS do. */
 import { must } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import { DELIVERY, encodePutSubscription, LEVEL_MIN, NO_REQUEST_ID } from "@kqueuey/queue";
+import { DELIVERY, encodePutSubscription, NO_REQUEST_ID } from "@kqueuey/queue";
 import { expect, test, vi } from "vitest";
 import { bodiesOf, context, FIFO, message, numbered } from "../../../test/partition-bench.ts";
 import { PublishBench } from "../../../test/publish-bench.ts";
@@ -245,12 +245,13 @@ test("a caller that may not change a subscription from before level 10 can still
 });
 
 test.each([{}, { source: "q" }])(
-  "a copy that reaches the managed queue at level 9 is listed under its queue, and redriven with %j",
+  "a dead letter of a subscription from before level 10 is listed under its queue, and redriven with %j",
   async (options) => {
-    const bench = new PublishBench({ pinnedLevel: LEVEL_MIN });
+    const bench = new PublishBench();
     await bench.create("q", SHORT_WITH_ATTEMPTS);
     await bench.createTopic("t", LIMITS);
     await bench.subscribe("t", "q");
+    await removeCopyPolicy(bench);
     for (const body of numbered("m", 5)) {
       await bench.publishEach("t", [body]);
       bench.cluster.advance(200);

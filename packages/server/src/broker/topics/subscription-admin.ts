@@ -6,7 +6,6 @@ import { KQueueyError } from "@kqueuey/contract";
 import type { RequestId, Subscription, SubscriptionSettings, TopicEntry } from "@kqueuey/queue";
 import { encodePutSubscription, encodeRemoveSubscription } from "@kqueuey/queue";
 import type { CallContext } from "../call-context.ts";
-import { hasReached } from "../calls/call-engine.ts";
 import { contentOfValues } from "../calls/request-ids.ts";
 import type {
   SubscribeOptions,
@@ -72,7 +71,7 @@ export class SubscriptionAdmin {
     before: Subscription | undefined,
   ): Subscription["copyPolicy"] {
     if (dropsCopies === true) return before === undefined ? "drop" : before.copyPolicy;
-    return hasReached(this.#catalogue.engine, "keepsCopies") ? "keep" : before?.copyPolicy;
+    return "keep";
   }
 
   async changeSubscription(
