@@ -1,4 +1,4 @@
-/** Tests the rolling upgrade of a cluster that runs the previous release, but was never raised to that release's level. */
+/** Tests the rolling upgrade of a cluster that runs the previous release, but was never raised to its level. */
 import { createAdminClient, createClient } from "@kqueuey/client";
 import { lastReleaseOf } from "@kqueuey/sim";
 import { expect, test } from "vitest";

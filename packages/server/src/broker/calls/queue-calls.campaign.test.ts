@@ -162,10 +162,10 @@ test("a command of a feature level that the cluster lacks is refused with the ne
   const writer = new ByteWriter();
   encodeRaiseLevel(writer, { requestId: NO_REQUEST_ID, level: LEVEL_MAX });
   const calls = new QueueCalls(node.engine, node.host);
-  await expect(calls.propose(call, { group: METADATA_GROUP }, writer.take())).rejects.toMatchObject(
-    {
-      code: "UNSUPPORTED",
-      message: `this call requires feature level ${LEVEL_MAX}: upgrade all nodes, then run kqueuey cluster upgrade`,
-    },
-  );
+  await expect(
+    calls.propose(call, { group: METADATA_GROUP, queue: "q" }, writer.take()),
+  ).rejects.toMatchObject({
+    code: "UNSUPPORTED",
+    message: `this call requires feature level ${LEVEL_MAX}: upgrade all nodes, then run kqueuey cluster upgrade`,
+  });
 });
