@@ -1,6 +1,7 @@
 # The image of one KQueuey node. No image is published, so build it from the root of the repository:
 #   docker build --file deploy/docker/Dockerfile --tag kqueuey:2.1.0 .
 # The node listens on all interfaces, so a container needs KQUEUEY_AUTH, which the image deliberately leaves unset.
+# A node with access keys and with peers also needs KQUEUEY_PEER_TLS_DIRECTORY or KQUEUEY_PEER_AUTH.
 
 # The default has the version in .nvmrc. Another base image must provide Node.js 24, npm, a shell and /usr/bin/env.
 ARG BASE_IMAGE=docker.io/library/node:24.24.0-slim

@@ -74,9 +74,10 @@ groups:
           summary: "{{ $labels.instance }} is up but not ready."
           description: Its /readyz endpoint reports the reason. Do not stop another node until it is ready.
       - alert: KQueueyCondition
-        # auth.open describes the configuration, so it would fire permanently on a trusted network or behind a TLS proxy.
+        # auth.open and peers.plaintext describe the configuration, so they would fire permanently on a trusted network,
+        # behind a TLS proxy or in a service mesh.
         # node.unready and group.leaderless have alerts of their own.
-        expr: kqueuey_condition{condition!~"auth.open|node.unready|group.leaderless|messages.stuck"} == 1
+        expr: kqueuey_condition{condition!~"auth.open|peers.plaintext|node.unready|group.leaderless|messages.stuck"} == 1
         for: 1m
         labels: { severity: warning }
         annotations:

@@ -13,6 +13,7 @@ const FOLLOWER = {
   up: "1x30",
   kqueuey_leader: "0x30",
   'kqueuey_condition condition="auth.open"': "1x30",
+  'kqueuey_condition condition="peers.plaintext"': "1x30",
 };
 const LEADER = { ...FOLLOWER, kqueuey_leader: "1x30" };
 const DOWN = { up: "1x5 0x25", kqueuey_leader: "0x5 stale" };
