@@ -125,3 +125,40 @@ test("ensureQueue and DeadLetter work while the partitions cannot be counted", a
   await kq.advance("1s");
   expect(await client.queue("dead").receive()).toMatchObject([{ text: "invalid" }]);
 });
+
+test.each(["a send", "a batch", "a follow-up message", "a schedule"] as const)(
+  "the result of a slot survives changes of partitions, until %s brings the slot's next job",
+  async (way) => {
+    const { kq, client } = await start();
+    await client.ensureQueue("q");
+    const queue = client.queue("q");
+    const next = { body: "next", slot: "s" };
+    const finish = async (completion = {}) => {
+      const [job] = await queue.receive({ waitMs: 5_000 });
+      assert(job !== undefined);
+      await queue.complete(job, { result: job.text, ...completion });
+    };
+    const repartition = async (partitions: number) => {
+      await client.setQueueAttributes("q", { partitions });
+      await kq.advance("10m");
+    };
+    await queue.send({ body: "first", slot: "s", keepResultMs: 3_600_000 });
+    await repartition(3);
+    await finish();
+    await repartition(1);
+    expect(await queue.result({ slot: "s" })).toMatchObject({ status: "done", data: "first" });
+
+    if (way === "a send") await queue.send(next);
+    else if (way === "a batch")
+      await queue.sendBatch([next, { body: "other", slot: "t", delayMs: 9e6 }]);
+    else if (way === "a schedule") {
+      await queue.putSchedule("daily", { everyMs: 86_400_000, message: next });
+      await queue.runSchedule("daily");
+    } else {
+      await queue.send("source");
+      await finish({ send: [{ queue: "q", message: next }] });
+    }
+    await finish();
+    expect((await queue.result({ slot: "s" })).status).toBe("unknown");
+  },
+);

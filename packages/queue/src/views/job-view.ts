@@ -194,6 +194,8 @@ export class JobsView {
       const newest = queue && newestInSlot(queue, name);
       return newest === undefined ? [] : [idOf(newest)];
     }
+    // Below level 11, a sealed partition does not learn that a newer generation has had a later job of the slot.
+    if (queue?.sealedAtMs !== undefined && !this.#core.rules.sealSupersedesSlotResults) return [];
     const { key, origin } = queue?.jobs?.slotResults.get(name) ?? {};
     if (typeof key === "number") return [{ queueId, sequence: asSequence(key) }];
     return origin === undefined ? [] : [origin];

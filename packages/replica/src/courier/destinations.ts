@@ -23,8 +23,9 @@ export type Offer = Partition | QueueId | "queue" | "omitted";
 
 /** A message group or a slot. */
 interface RoutingKey {
-  /** The key of the group, or the name of the slot. */
-  readonly name: Uint32Array | string | undefined;
+  /** The key of the group as text, if the route is that of the group. */
+  readonly group: string | undefined;
+  readonly slot: string | undefined;
   readonly route: number;
 }
 
@@ -123,14 +124,16 @@ function routingKeyIn(
   { envelope }: OutboxMessage,
 ): RoutingKey | undefined {
   const { isFifo, groupKey } = envelope;
-  if (isFifo || (isByGroup === true && groupKey !== undefined))
-    return { name: groupKey, route: groupKey?.[0] ?? 0 };
   const slot = slotToJoin(envelope);
-  return slot === undefined ? undefined : { name: slot, route: routeOfSlot(slot) };
+  if (isFifo || (isByGroup === true && groupKey !== undefined))
+    return { group: groupKey?.join() ?? "", slot, route: groupKey?.[0] ?? 0 };
+  return slot === undefined ? undefined : { group: undefined, slot, route: routeOfSlot(slot) };
 }
 
-/** A refusal under a list that did not show `isByGroup` yet may have concerned the group, and not the slot. */
-function refusalOf({ queueId, isByGroup }: Partition, { name }: RoutingKey): string {
-  const key = typeof name === "string" ? `slot ${name}` : `group ${name?.join() ?? ""}`;
-  return `${queueId} ${isByGroup === true} ${key}`;
+/**
+ * A refusal under a list that did not show `isByGroup` yet may have concerned the group, and not the slot. Each slot of
+ * a group is offered once, because the partition must learn that its result for that slot is outdated.
+ */
+function refusalOf({ queueId, isByGroup }: Partition, { group, slot }: RoutingKey): string {
+  return `${queueId} ${isByGroup === true} ${group ?? "-"} ${slot ?? ""}`;
 }

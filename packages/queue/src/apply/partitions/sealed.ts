@@ -12,6 +12,7 @@ import type { RoutingKeys } from "../../format/routing/key-routes.ts";
 import type { Core } from "../../state/core.ts";
 import { KEY_WINDOW_MS } from "../../state/dedup/dedup-key-archive.ts";
 import type { QueueState } from "../../state/queue.ts";
+import { supersedeSlotResult } from "../results/results.ts";
 
 /** Takes the place of the sequence number of a message that was turned away. No message ever has it. */
 export const MOVED_SEQUENCE: number = ID_END - 1;
@@ -56,6 +57,37 @@ function keepsSlot(queue: QueueState, slot: string): boolean {
     const page = queue.find(sequence);
     return !queue.keepsGroups || page?.group(sequence - page.firstSequence) === 0;
   });
+}
+
+/** Whether a sealed partition reports a result for a slot, which a message that it turns away would make outdated. */
+export function reportsSlotResult(
+  core: Core,
+  queue: QueueState,
+  slot: string | undefined,
+): boolean {
+  const hasResult = slot !== undefined && queue.jobs?.slotResults.has(slot) === true;
+  return hasResult && core.rules.sealSupersedesSlotResults;
+}
+
+/**
+ * Must be called when a sealed partition turns a message away. It learns nothing more of the slot's jobs, so from now on
+ * only a newer generation may report the result of that slot.
+ */
+export function passSlotOn(core: Core, queue: QueueState, slot: string | undefined): void {
+  if (slot === undefined || queue.jobs === undefined) return;
+  if (!reportsSlotResult(core, queue, slot)) return;
+  core.touch(queue);
+  supersedeSlotResult(queue.jobs, slot);
+}
+
+/** A partition that was sealed below level 11 does not know which of its slots have moved on, so it passes all on. */
+export function passAllSlotsOn(core: Core): void {
+  const sealed = [...core.queues.values()].filter(({ sealedAtMs }) => sealedAtMs !== undefined);
+  for (const queue of sealed.sort((a, b) => a.id - b.id)) {
+    const results = [...(queue.jobs?.slotResults.values() ?? [])];
+    for (const slot of results.flatMap(({ slot }) => slot ?? []).sort())
+      passSlotOn(core, queue, slot);
+  }
 }
 
 /** Whether a sealed partition may keep a routing key, apart from the FIFO message groups that have messages. */

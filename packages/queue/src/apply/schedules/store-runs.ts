@@ -20,7 +20,7 @@ import { countEvent } from "../../state/statistics/job-events.ts";
 import { type Call, finishJob, queueOf } from "../call.ts";
 import { findOccupant } from "../messages/slot-precedence.ts";
 import { expireWaiting } from "../messages/unique-slots.ts";
-import { MOVED_SEQUENCE, turnsMessageAway } from "../partitions/sealed.ts";
+import { MOVED_SEQUENCE, passSlotOn, turnsMessageAway } from "../partitions/sealed.ts";
 import { exceedsHardLimits, exceedsLength, storeMessage } from "../sends/store-message.ts";
 
 /** Applies `storeRuns`. The outcome has the result of each offer in place of a sequence number. */
@@ -57,8 +57,10 @@ function decide(
     countEvent(queue, "tickSkipped");
     return SKIPPED_SEQUENCE;
   }
-  if (message === undefined || turnsMessageAway(core, queue, message.options))
+  if (message === undefined || turnsMessageAway(core, queue, message.options)) {
+    passSlotOn(core, queue, message?.options.slot);
     return MOVED_SEQUENCE;
+  }
   if (findOccupant(core, queue, message.options) !== undefined) {
     if (action === "manual") return OCCUPIED_SEQUENCE;
     countEvent(queue, "tickSkipped");

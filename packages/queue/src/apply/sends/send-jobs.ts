@@ -12,7 +12,12 @@ import { recordImportedKey } from "../dedup/imported-keys.ts";
 import { markKeyedParent } from "../fan-in/parents.ts";
 import { violatesUniqueness, whySlotRefuses } from "../messages/slot-precedence.ts";
 import { joinOccupant } from "../messages/unique-slots.ts";
-import { MOVED_SEQUENCE, restartRetryWindow, turnsMessageAway } from "../partitions/sealed.ts";
+import {
+  MOVED_SEQUENCE,
+  passSlotOn,
+  restartRetryWindow,
+  turnsMessageAway,
+} from "../partitions/sealed.ts";
 import { completeSend } from "./send-fifo.ts";
 import {
   exceedsHardLimits,
@@ -43,6 +48,7 @@ export function applySendJobs(core: Core, call: Call): void {
     isSelective &&
     (isUnclaimed || messages.every(({ options }) => turnsMessageAway(core, queue, options)))
   ) {
+    if (!isUnclaimed) for (const { options } of messages) passSlotOn(core, queue, options.slot);
     reject(core, call, "moved");
     return;
   }
@@ -85,7 +91,10 @@ function storeAll(
   let occupants: Original[] | undefined;
   for (const [position, message] of messages.entries()) {
     const { options } = message;
-    if (isSelective && turnsMessageAway(core, queue, options)) continue;
+    if (isSelective && turnsMessageAway(core, queue, options)) {
+      passSlotOn(core, queue, options.slot);
+      continue;
+    }
     const occupant = joinOccupant(core, queue, options);
     if (occupant !== undefined) {
       occupants ??= [];

@@ -25,7 +25,7 @@ import { raiseLevelFor } from "../levels/raise-level.ts";
 import { hasSlotConflict } from "../messages/slot-precedence.ts";
 import { joinOccupant } from "../messages/unique-slots.ts";
 import { suspendedJob } from "../outbox/moved-jobs.ts";
-import { turnsAway, turnsMessageAway } from "../partitions/sealed.ts";
+import { passSlotOn, turnsAway, turnsMessageAway } from "../partitions/sealed.ts";
 import { exceedsHardLimits, findOriginalId, storeMessage } from "../sends/store-message.ts";
 import { publishFollowUp } from "../topics/publish-follow-up.ts";
 import { storeCopies } from "../topics/store-copies.ts";
@@ -92,8 +92,10 @@ function store(
   const followUp = envelope.job?.followUp;
   if (envelope.job?.movedSlot !== undefined) raiseLevelFor(core, "suspendsMovedOptions");
   if (envelope.notification) raiseLevelFor(core, "hasTopics");
-  if (isTurnedAway(core, queue, envelope))
+  if (isTurnedAway(core, queue, envelope)) {
+    passSlotOn(core, queue, slotToJoin(envelope));
     return originalOf(core, queue, envelope) ? DELIVERY.stored : DELIVERY.noQueue;
+  }
   // A full queue also refuses all later messages of the shipment, so none of them overtakes this one.
   if ((queue.fifo?.groups.count ?? 0) >= FIFO_GROUPS_MAX) return DELIVERY.full;
   // In a cycle of capped queues, all jobs would otherwise end up in the outboxes, where no worker can drain them.

@@ -12,6 +12,7 @@ import {
   type DrainWindows,
   drainStageOf,
   keepsAnyKey,
+  reportsSlotResult,
   turnsAway,
   turnsMessageAway,
 } from "../../apply/partitions/sealed.ts";
@@ -45,11 +46,17 @@ export class PartitionView {
     return this.#core.queues.get(queueId)?.sealedAtMs !== undefined;
   }
 
-  /** Whether a sealed partition would turn away every message of a valid send, unless it knows the request id. */
+  /**
+   * Whether a sealed partition would turn away every message of a valid send without changing its state, unless it knows
+   * the request id.
+   */
   turnsAway(queueId: QueueId, command: Uint8Array, isFifoSend: boolean): boolean {
     const queue = this.#core.queues.get(queueId);
     if (queue?.sealedAtMs === undefined || isFifoSend !== (queue.fifo !== undefined)) return false;
     if (!isFifoSend) {
+      const parts = queue.jobs?.slotResults.size ? splitSend(command) : [];
+      if (parts.some(({ options }) => reportsSlotResult(this.#core, queue, options.slot)))
+        return false;
       if (!keepsAnyKey(this.#core, queue)) return true;
       return splitSend(command).every(({ options }) =>
         turnsMessageAway(this.#core, queue, options),

@@ -2,6 +2,7 @@
 import { must } from "@kqueuey/base";
 import { describe, expect, test, vi } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
+import { migrate } from "../../../test/old-data.ts";
 import {
   bodiesOf,
   context,
@@ -10,6 +11,7 @@ import {
   numbered,
   WINDOWS,
 } from "../../../test/partition-bench.ts";
+import { raiseLevel } from "../../members/feature-level.ts";
 import type { Broker, NewMessage, QueueAttributeChanges } from "../broker.ts";
 import { QueueDirectory } from "../calls/queue-directory.ts";
 
@@ -40,6 +42,26 @@ async function partitionsInUse(bench: JobBench): Promise<number> {
 }
 
 describe("slots in a partitioned queue", () => {
+  test("a result that became outdated at level 10 is not reported, before or after the upgrade", async () => {
+    const bench = new JobBench({ pinnedLevel: 10 });
+    await bench.create("q");
+    const statusOfSlot = async (): Promise<string | undefined> => {
+      const query = { messageIds: [], slot: "s", waitMs: 0 };
+      return (await bench.run((broker) => broker.getResult(context(), "q", query)))[0]?.status;
+    };
+    await bench.sendOne("q", "old", { job: { slot: "s", keepResultMs: 3_600_000 } });
+    await bench.drain("q");
+    expect(await statusOfSlot()).toBe("done");
+    await bench.set("q", { partitions: 3 });
+    await bench.sendOne("q", "new", { job: { slot: "s" } });
+    await bench.drain("q");
+    expect(await statusOfSlot()).toBe("unknown");
+    migrate(bench.cluster);
+    await bench.finish(raiseLevel(bench.cluster.leader.engine));
+    bench.settle();
+    expect(await statusOfSlot()).toBe("unknown");
+  });
+
   test("a batch replaces the messages of its slots in every generation, and its retry changes nothing", async () => {
     const bench = await started({}, 3);
     await bench.send("q", inSlots("old", KEYS.slice(0, 2)));
