@@ -79,6 +79,11 @@ export class QueueMachine extends MachineQueries {
     return this.#core.requests.archive.archiveIfDue(now);
   }
 
+  /** Frees some archived records that have expired by cluster time `now`. They are not replicated, so no entry is needed. */
+  expireArchive(now: number): void {
+    this.#core.requests.archive.expire(now);
+  }
+
   /** Adds an archived period from disk or from a peer. Returns false if it is malformed. */
   restorePeriod(period: ArchivedPeriod): boolean {
     return this.#core.requests.archive.restore(period);

@@ -28,6 +28,8 @@ export type ScenarioName =
   | "diverged-leader"
   | "rolling-stale-disks"
   | "same-id"
+  | "idle-request-id"
+  | "key-after-outage"
   | "restored-node"
   | "lone-founder"
   | "founding-majority"

@@ -9,6 +9,7 @@ import { corruptWalMiddle } from "./scenarios/corrupt-wal-middle.ts";
 import { corruptionThenPowerLoss } from "./scenarios/corruption-then-power-loss.ts";
 import { deadSharedBody } from "./scenarios/dead-shared-body.ts";
 import { divergedLeader } from "./scenarios/diverged-leader.ts";
+import { idleRequestId, keyAfterOutage } from "./scenarios/ended-periods.ts";
 import { lostChild, recoveredParents } from "./scenarios/fan-in.ts";
 import { figure8 } from "./scenarios/figure-8.ts";
 import { fullThenDrained } from "./scenarios/full-then-drained.ts";
@@ -75,6 +76,8 @@ export const SCENARIOS: Readonly<Record<ScenarioName, Scenario>> = {
   "diverged-leader": divergedLeader,
   "rolling-stale-disks": rollingStaleDisks,
   "same-id": sameId,
+  "idle-request-id": idleRequestId,
+  "key-after-outage": keyAfterOutage,
   "restored-node": restoredNode,
   "lone-founder": () => loneFounder(5, false),
   "founding-majority": () => foundingMajority(),

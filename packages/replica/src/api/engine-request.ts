@@ -163,7 +163,10 @@ interface Conditional {
    * to the leader of a partition only if it is a first attempt that a retry may replace.
    */
   readonly route?: number | undefined;
-  /** For a receive from a partitioned queue: true if a partition may have granted an earlier attempt. */
+  /**
+   * For a receive from a partitioned queue: true if a partition may have granted an earlier attempt. For a transfer:
+   * true if an earlier attempt may have been stored so long ago that its deduplication key has ended.
+   */
   readonly mayBeRetry?: boolean | undefined;
   /** For the long poll of a worker that handles one message per call, or the repetition of an abandoned receive. */
   readonly role?: PollRole | undefined;

@@ -1,6 +1,7 @@
 /**
  * Delivers the follow-up messages that have a deduplication key for a standard queue. Each becomes an ordinary send,
  * and leaves the outbox once that send has succeeded. The key makes the send safe to repeat after any failure.
+ * After an outage of a day the key has ended, so the send of such an old message asks for the ended records too.
  * A message for a standard topic becomes a publish in the same way.
  *
  * These sends take turns with the shipments of their lane. shipment-plan.ts decides which messages may pass others.
@@ -10,6 +11,7 @@ import {
   encodeKeyedFollowUp,
   encodeRecall,
   KEY_BYTES,
+  KEY_WINDOW_MS,
   keyReleaseOf,
   type Lane,
   type OutboxMessage,
@@ -50,6 +52,8 @@ interface Route extends Pick<CommandRequest, "agesAtMs"> {
 interface Send extends Route {
   readonly target: number;
   readonly command: Uint8Array;
+  /** How long the message has been in transit. */
+  readonly ageMs: number;
 }
 
 /** Gets the message that has the key now, or undefined if the send has failed. */
@@ -126,7 +130,12 @@ export class KeyedSender {
         this.#publish(route.group, message, record, onSent);
       else
         this.#send(
-          { target, command: encodeKeyedFollowUp(envelope, record, level), ...route },
+          {
+            target,
+            command: encodeKeyedFollowUp(envelope, record, level),
+            ageMs: envelope.ageMs,
+            ...route,
+          },
           onSent,
         );
     }
@@ -135,14 +144,17 @@ export class KeyedSender {
   /** A publish cannot be cancelled, so its key is never reused. */
   #publish(group: GroupId, message: OutboxMessage, record: Uint8Array, done: OnSent): void {
     const command = this.#deps.followUps.encodeKeyed(message, record);
+    const { target, envelope } = message;
     if (command === undefined) done(undefined);
-    else this.#send({ group, target: message.target, command }, done, false);
+    else this.#send({ group, target, command, ageMs: envelope.ageMs }, done, false);
   }
 
   #send(send: Send, done: OnSent, mayReuseKey = true): void {
     const isTransfer = (this.#deps.node.metadata()?.level ?? 0) >= TRANSFER_MARK_LEVEL;
     const { group, command, agesAtMs } = send;
-    this.#deps.call(group, { kind: "command", command, isTransfer, agesAtMs }, (reply) => {
+    const mayBeRetry = send.ageMs >= KEY_WINDOW_MS;
+    const request = { kind: "command", command, isTransfer, mayBeRetry, agesAtMs } as const;
+    this.#deps.call(group, request, (reply) => {
       const sent =
         reply.kind === "outcome" && reply.outcome.kind === "sent" ? reply.outcome : undefined;
       const stored =

@@ -331,7 +331,7 @@ export class Replica {
   /** Returns the time until the next deadline or schedule of the state machine. */
   untilWorkMs(): number {
     const { machine } = this;
-    const dueMs = machine.nextDue() ?? Number.POSITIVE_INFINITY;
+    const dueMs = Math.min(machine.nextDue() ?? Number.POSITIVE_INFINITY, machine.recordsDueMs);
     const untilScheduleMs = machine.jobs.nextTickMs - this.#wallMs;
     return Math.min(dueMs - this.#clock.now(this.#nowMs), untilScheduleMs);
   }
@@ -366,6 +366,7 @@ export class Replica {
     this.#consistency.tick(nowMs);
     this.#fullDisks.tick(nowMs, this.isLeader);
     this.dedupSync.tick(nowMs);
+    this.machine.expireArchive(this.#clock.now(nowMs));
     this.history.tick(nowMs);
     this.#anchorWriter.tick(nowMs, wallMs);
     if (this.#writes.isSlow(nowMs, this.#limits.slowSyncMs)) {

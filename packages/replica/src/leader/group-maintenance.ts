@@ -3,6 +3,7 @@
  *
  * - setting a new cluster's secret and feature level, and raising the level of older data;
  * - proposing a time entry (an entry without commands, which advances cluster time) when a lease or delay is due;
+ * - proposing a time entry when an idle group has expired records of retries to free;
  * - scheduling match vectors, which record in the log how far each member has acknowledged;
  * - completing queue creations and deletions that their callers abandoned.
  */
@@ -101,7 +102,7 @@ export class GroupMaintenance {
       this.#resumeUnfinished(machine, nowMs);
     }
     if (entriesInFlight > 0) return false; // The next applied entry advances the time anyway.
-    if (machine.pending()) return true;
+    if (machine.pending() || machine.recordsDueMs <= clusterNow) return true;
     const due = machine.nextDue();
     if (due === undefined) return false;
     return due <= clusterNow || clusterNow - machine.now >= TIME_ENTRY_EVERY_MS;

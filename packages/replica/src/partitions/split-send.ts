@@ -199,8 +199,9 @@ export class SplitSend {
     const content = contentOfShare(parts, all.length);
     const { command: whole, precondition, isRetry, isTransfer, agesAtMs, caller } = this.#request;
     const command = sendForPartition(whole, parts, { partition: queueId, content });
+    const transfer = isTransfer && { isTransfer, mayBeRetry: this.#request.mayBeRetry };
     // The mark of a first attempt is dropped, because the queue's former location may have stored a part already.
-    return { kind: "command", command, precondition, isRetry, isTransfer, agesAtMs, caller };
+    return { kind: "command", command, precondition, isRetry, agesAtMs, caller, ...transfer };
   }
 
   /** Records where a partition has stored its messages. Returns the reply if the partition did not decide on them. */

@@ -125,4 +125,34 @@ export const TIME_BUGS: readonly PlantedBug[] = [
     scenario: "same-id",
     seedsMax: 1,
   },
+  {
+    name: "idle-group-keeps-its-request-ids",
+    promise: "an acknowledged send is never lost",
+    patches: [
+      {
+        file: "replica/src/leader/group-maintenance.ts",
+        find: " || machine.recordsDueMs <= clusterNow",
+        replace: "",
+      },
+    ],
+    caughtBy: ["scenario"],
+    plan: (plan) => faultFree(plan),
+    scenario: "idle-request-id",
+    seedsMax: 1,
+  },
+  {
+    name: "key-outlasts-an-outage",
+    promise: "an acknowledged send is never lost",
+    patches: [
+      {
+        file: "queue/src/apply/dedup/known-requests.ts",
+        find: "core.rules.outagesEndKeys ? core.now : ANY_TIME",
+        replace: "ANY_TIME",
+      },
+    ],
+    caughtBy: ["scenario"],
+    plan: (plan) => faultFree(plan),
+    scenario: "key-after-outage",
+    seedsMax: 1,
+  },
 ];

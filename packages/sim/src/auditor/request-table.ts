@@ -1,6 +1,7 @@
 /**
  * The auditor's model of request deduplication, which lets a retry return the outcome of the first attempt. A
- * request id is kept for 60 to 120 seconds of cluster time, in two maps that rotate every 60 seconds.
+ * request id is kept for 60 to 120 seconds of cluster time, in two maps that rotate every 60 seconds. An outage can
+ * keep an id for longer, but from level 11 a deduplication key ends a day after the hour in which its map was begun.
  */
 
 import type { AuditedCommand } from "./entry-reader.ts";
@@ -8,6 +9,7 @@ import type { JobCommand } from "./jobs/job-commands.ts";
 import type { AuditedOutcome } from "./outcome.ts";
 
 const WINDOW_MS = 60_000;
+const HOUR_MS = 3_600_000;
 
 /** The stored outcome of a request. */
 export interface StoredOutcome {
@@ -21,16 +23,24 @@ export class RequestTable {
   #current = new Map<string, StoredOutcome>();
   #previous = new Map<string, StoredOutcome>();
   #began = 0;
+  #previousBegan = 0;
+  #now = 0;
+  /** Whether the level lets a deduplication key end while it is in this table. */
+  endsKeys = false;
 
   advance(now: number): void {
+    this.#now = now;
     if (now - this.#began < WINDOW_MS) return;
     this.#previous = this.#current;
     this.#current = new Map();
+    this.#previousBegan = this.#began;
     this.#began = now;
   }
 
   find(key: string): StoredOutcome | undefined {
-    return this.#current.get(key) ?? this.#previous.get(key);
+    const keysEndAt = (Math.floor(this.#previousBegan / HOUR_MS) + 25) * HOUR_MS + WINDOW_MS;
+    const hasEnded = this.endsKeys && this.#now > keysEndAt && isDeduplicationKey(key);
+    return this.#current.get(key) ?? (hasEnded ? undefined : this.#previous.get(key));
   }
 
   remember(key: string, stored: StoredOutcome): void {

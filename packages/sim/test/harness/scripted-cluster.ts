@@ -15,6 +15,7 @@ import {
   encodeCreateQueue,
   encodeReceive,
   encodeSend,
+  encodeTombstone,
   encodeUndelivered,
   fencingToken,
   type GrantedOutcome,
@@ -298,12 +299,20 @@ export class ScriptedCluster {
 
   /** Undoes a grant, as a node does when its client is gone. */
   undoGrant(node: NodeId, grant: GrantedOutcome): EngineReply {
+    return this.#endLeases(node, grant, encodeUndelivered);
+  }
+
+  acknowledge(node: NodeId, grant: GrantedOutcome): EngineReply {
+    return this.#endLeases(node, grant, encodeTombstone);
+  }
+
+  #endLeases(node: NodeId, grant: GrantedOutcome, encode: typeof encodeUndelivered): EngineReply {
     const leases = Array.from(grant.sequences, (at, i) => ({
       sequence: sequence(at),
       token: fencingToken(grant.tokens[i] ?? 0),
     }));
     const command = { requestId: NO_REQUEST_ID, queueId: QUEUE, leases };
-    return this.command(node, (writer) => encodeUndelivered(writer, command));
+    return this.command(node, (writer) => encode(writer, command));
   }
 }
 

@@ -26,7 +26,7 @@ export interface FifoKeys {
 }
 
 /** How long an expired deduplication record is kept for follow-up messages that are still in transit. */
-const GRACE_MS = 24 * 3_600_000;
+export const GRACE_MS: number = 24 * 3_600_000;
 /** Expired records are kept while a queue's records take no more than this, which is about 2,000 of them. */
 const GRACE_BYTES = 64 * 1024;
 /** The same for a queue that has had a follow-up message from an outbox, which is about 450,000 records. */

@@ -7,6 +7,7 @@ import { workOf } from "../../format/entries/command-work.ts";
 import { ENTRY_HEADER_BYTES } from "../../format/entries/entry.ts";
 import type { Core } from "../../state/core.ts";
 import { type Call, reject } from "../call.ts";
+import { findRetryRecord } from "../dedup/known-requests.ts";
 import { replay } from "../dedup/replay.ts";
 import { keepForBatchKey } from "../partitions/sealed.ts";
 import { dispatch } from "./dispatch.ts";
@@ -46,7 +47,7 @@ function execute(core: Core, call: Call): void {
     dispatch(core, call, execute);
     return;
   }
-  const known = core.requests.find(id);
+  const known = findRetryRecord(core, id);
   if (known !== undefined) {
     replay(core, call, known);
     return;

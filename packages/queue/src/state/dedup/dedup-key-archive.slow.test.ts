@@ -164,6 +164,9 @@ test("an eviction counts as a loss only for its queue, and an expiry for all que
   keys.beginEviction(100);
   while (keys.continueEviction());
   expect([keys.lostUntil(1), keys.lostUntil(2)]).toEqual([MINUTE_MS, Number.NEGATIVE_INFINITY]);
+  // A period that has ended late is stored for a day after its end.
   keys.evict(2 * DAY_MS);
+  expect(keys.lostUntil(2)).toBe(Number.NEGATIVE_INFINITY);
+  keys.evict(2 * DAY_MS + 1);
   expect([keys.lostUntil(1), keys.lostUntil(2)]).toEqual([2 * MINUTE_MS, 2 * MINUTE_MS]);
 });

@@ -36,6 +36,7 @@ type Steps<Result = void> = Generator<undefined, Result, undefined>;
 export class PeriodStore {
   readonly #bytesMax: number;
   readonly #lifetimeOf: (period: TimeRange) => Lifetime;
+  readonly #keptMs: number;
   /** Oldest first. */
   readonly #segments: ArchiveSegment[] = [];
   #eviction: Steps | undefined;
@@ -45,9 +46,11 @@ export class PeriodStore {
   /** The later times of the queues that have had records evicted. */
   readonly #evictedUntil = new Map<number, number>();
 
-  constructor(bytesMax: number, lifetimeOf: (period: TimeRange) => Lifetime) {
+  /** An expired segment is stored until `keptMs` after the end of its last period. */
+  constructor(bytesMax: number, lifetimeOf: (period: TimeRange) => Lifetime, keptMs = 0) {
     this.#bytesMax = bytesMax;
     this.#lifetimeOf = lifetimeOf;
+    this.#keptMs = keptMs;
   }
 
   get bytes(): number {
@@ -91,9 +94,12 @@ export class PeriodStore {
     for (const { periods } of this.#segments) yield* periods;
   }
 
-  find(hash: Uint8Array, isHidden?: RecordFilter): Uint8Array | undefined {
+  /** Returns the newest record of a hash in the segments that have not expired by the time `atMs`. */
+  find(hash: Uint8Array, isHidden?: RecordFilter, atMs = 0): Uint8Array | undefined {
     for (let i = this.#segments.length - 1; i >= 0; i--) {
-      const record = this.#segments[i]?.find(hash, isHidden);
+      const segment = this.#segments[i];
+      if (segment === undefined || atMs > segment.lifetime.expiresAt) continue;
+      const record = segment.find(hash, isHidden);
       if (record !== undefined) return record;
     }
     return undefined;
@@ -133,11 +139,17 @@ export class PeriodStore {
     for (const segment of this.#segments) segment.isCompacting = false;
   }
 
+  /** Removes the oldest segment if it has expired. */
+  expire(now: number): void {
+    const oldest = this.#segments[0];
+    if (oldest?.writers !== 0 || now <= oldest.lifetime.expiresAt) return;
+    if (oldest.periods.every(({ endedAt }) => now > endedAt + this.#keptMs))
+      this.remove(oldest.lifetime.startedAt);
+  }
+
   /** Removes the oldest segment if it has expired, and does one step of eviction. Returns true if more steps remain. */
   evict(now: number): boolean {
-    const oldest = this.#segments[0];
-    if (oldest?.writers === 0 && now > oldest.lifetime.expiresAt)
-      this.remove(oldest.lifetime.startedAt);
+    this.expire(now);
     if (this.bytes > this.#bytesMax)
       this.beginEviction(this.bytes - this.#bytesMax * LOW_WATERMARK);
     return this.continueEviction();

@@ -16,7 +16,7 @@ import { findCommandSpec } from "../../format/entries/command-spec.ts";
 import { IDEMPOTENCY_WINDOW_MS } from "../../format/limits.ts";
 import type { ArchiveSegment } from "./archive-segment.ts";
 import { type ArchivedPeriod, RecordChunker, type RecordFilter } from "./archived-period.ts";
-import { createKeyArchive } from "./dedup-key-archive.ts";
+import { ANY_TIME, createKeyArchive, hasKeyEnded } from "./dedup-key-archive.ts";
 import { digestOf, KeyDigests } from "./key-digests.ts";
 import { PeriodStore, STEP_BYTES } from "./period-store.ts";
 
@@ -115,14 +115,15 @@ export class RequestArchive {
     this.beginArchiving(oldest);
   }
 
-  /** Returns a command's retry record, or undefined if it is unknown or the command is safe to repeat. */
-  find(hash: Uint8Array, isHidden?: RecordFilter): Uint8Array | undefined {
+  /** Returns a command's retry record, unless it has expired by the time `atMs` or the command is safe to repeat. */
+  find(hash: Uint8Array, isHidden?: RecordFilter, atMs: number = ANY_TIME): Uint8Array | undefined {
     for (const { from } of this.#pending) {
       const record = from.find(hash);
-      if (record !== undefined && isHidden?.(record) !== true)
+      if (record !== undefined && isHidden?.(record) !== true && !hasKeyEnded(hash, from, atMs))
         return isBatchHash(hash) ? record : unlessSafeToRepeat(record);
     }
-    return (isKeyHash(hash) || isBatchHash(hash) ? this.#keys : this.#calls).find(hash, isHidden);
+    const store = isKeyHash(hash) || isBatchHash(hash) ? this.#keys : this.#calls;
+    return store.find(hash, isHidden, atMs);
   }
 
   /**
@@ -186,6 +187,12 @@ export class RequestArchive {
     this.archiveIfDue(now);
     this.#keys.evict(now);
     this.#calls.evict(now);
+  }
+
+  /** Frees some of the records that have expired by the cluster time `now`. */
+  expire(now: number): void {
+    this.#keys.expire(now);
+    this.#calls.expire(now);
   }
 
   /** Archives a few records. Returns true if more remain. */

@@ -6,6 +6,9 @@
  * is therefore kept for at least the length of one period; request-archive.ts keeps commands that must not run
  * twice for longer.
  *
+ * Only an entry ends a period, so an outage keeps the newest ids for the retries that follow it. A deduplication key
+ * must end after a day even then, so a lookup ignores the keys that have ended by its time `atMs`.
+ *
  * A record is: 16 bytes of hash · u16 length · the command's retry record (its encoded outcome; see replay.ts).
  */
 
@@ -19,6 +22,7 @@ import {
   IDEMPOTENCY_WINDOW_MS,
 } from "../../format/limits.ts";
 import { TrackedUnit, UNIT_KIND, type Unit, type UnitTracker, unitKey } from "../units/units.ts";
+import { ANY_TIME, hasKeyEnded } from "./dedup-key-archive.ts";
 import { KeyDigests } from "./key-digests.ts";
 import { RequestArchive, unlessSafeToRepeat } from "./request-archive.ts";
 
@@ -72,6 +76,12 @@ class Period {
   find(hash: Uint8Array): Uint8Array | undefined {
     const position = this.positionOf(hash);
     return position === undefined ? undefined : this.#recordAt(position - 1, hash);
+  }
+
+  /** Like `find`, but ignores a deduplication key that has ended by the time `atMs`. */
+  findAt(hash: Uint8Array, atMs: number): Uint8Array | undefined {
+    const record = this.find(hash);
+    return record === undefined || hasKeyEnded(hash, this, atMs) ? undefined : record;
   }
 
   /** Returns a positive number that grows with each new record, or undefined if the hash has no record. */
@@ -165,6 +175,11 @@ export class RequestLedger {
     return records + this.#current.tableBytes + this.#previous.tableBytes + this.archive.bytes;
   }
 
+  /** Whether both periods are without records. */
+  get isEmpty(): boolean {
+    return this.#current.bytes + this.#previous.bytes === 0;
+  }
+
   /** Called for every entry: rotates the periods when the current one is old enough. */
   advance(now: number): void {
     if (now - this.#current.startedAt >= IDEMPOTENCY_WINDOW_MS) this.#rotate(now);
@@ -172,20 +187,20 @@ export class RequestLedger {
   }
 
   /** Returns the retry record of a request id, or undefined if it is new. `id` includes the tag. */
-  find(id: Uint8Array): Uint8Array | undefined {
-    return this.findHash(id.subarray(1));
+  find(id: Uint8Array, atMs: number = ANY_TIME): Uint8Array | undefined {
+    return this.findHash(id.subarray(1), atMs);
   }
 
-  findHash(hash: Uint8Array): Uint8Array | undefined {
-    const record = this.#current.find(hash) ?? this.#previous.find(hash);
+  findHash(hash: Uint8Array, atMs: number = ANY_TIME): Uint8Array | undefined {
+    const record = this.#current.findAt(hash, atMs) ?? this.#previous.findAt(hash, atMs);
     const mark = record && releaseMarkOf(hash, record);
     // A mark is younger than the record that it hides, so the ledger has it too.
     return mark !== undefined && this.orderOf(mark) !== undefined ? undefined : record;
   }
 
   /** Looks up a hash in the ledger and the archive. The archive is not replicated, so no command may depend on it. */
-  findAnywhere(hash: Uint8Array): Uint8Array | undefined {
-    return this.findHash(hash) ?? this.#findInArchive(hash);
+  findAnywhere(hash: Uint8Array, atMs: number = ANY_TIME): Uint8Array | undefined {
+    return this.findHash(hash, atMs) ?? this.#findInArchive(hash, atMs);
   }
 
   /** Returns a positive number that is higher for a later record, or undefined if the ledger does not have the hash. */
@@ -194,22 +209,23 @@ export class RequestLedger {
     return position === undefined ? this.#previous.positionOf(hash) : PERIOD_POSITIONS + position;
   }
 
-  #findInArchive(hash: Uint8Array): Uint8Array | undefined {
-    if (!isKeyHash(hash)) return this.archive.find(hash);
-    return this.archive.find(hash, (record) => {
+  #findInArchive(hash: Uint8Array, atMs: number): Uint8Array | undefined {
+    if (!isKeyHash(hash)) return this.archive.find(hash, undefined, atMs);
+    const isReleased = (record: Uint8Array): boolean => {
       const mark = releaseMarkOf(hash, record);
       return mark !== undefined && (this.orderOf(mark) ?? this.archive.find(mark)) !== undefined;
-    });
+    };
+    return this.archive.find(hash, isReleased, atMs);
   }
 
   /**
    * Looks up a command that must not run twice in the previous period and in the archive. The previous period
    * counts because it may be dropped before a command that is proposed now is applied.
    */
-  findArchived(hash: Uint8Array): Uint8Array | undefined {
+  findArchived(hash: Uint8Array, atMs: number = ANY_TIME): Uint8Array | undefined {
     if (this.#current.find(hash) !== undefined) return undefined;
-    if (this.#previous.positionOf(hash) === undefined) return this.#findInArchive(hash);
-    const record = this.findHash(hash);
+    if (this.#previous.positionOf(hash) === undefined) return this.#findInArchive(hash, atMs);
+    const record = this.findHash(hash, atMs);
     return isBatchHash(hash) ? record : record && unlessSafeToRepeat(record);
   }
 

@@ -92,6 +92,11 @@ export class WindowLog implements KeyOwner {
     return this.#index.bytes;
   }
 
+  /** The cluster time of the newest record, or negative infinity if there is none. */
+  get lastAt(): number {
+    return this.#chunks.at(-1)?.lastAt ?? Number.NEGATIVE_INFINITY;
+  }
+
   /** Returns the size of the chunks whose records have all expired. */
   expiredBytes(now: number): number {
     let bytes = 0;

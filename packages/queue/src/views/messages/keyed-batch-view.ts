@@ -36,10 +36,11 @@ export function prepareKeyedBatch(
   core: Core,
   command: Uint8Array,
   isFirstTry: boolean,
+  atMs: number,
 ): PreparedBatch | undefined {
   const batch = decodeKeyedBatch(command);
   const { queueId, marker } = batch;
-  const earlier = core.requests.findAnywhere(marker);
+  const earlier = core.requests.findAnywhere(marker, atMs);
   const newFrom = earlier && newFromOf(earlier, queueId);
   if (earlier !== undefined && (isFirstTry || newFrom === undefined)) return undefined;
   const of = { kind: batch.isPublish ? "publish" : "send", queueId } as const;
@@ -48,7 +49,7 @@ export function prepareKeyedBatch(
   const parts: Uint8Array[] = [];
   for (const part of batch.parts) {
     const hash = must(requestIdBytes(part), "the request id of a part").subarray(1);
-    const record = core.requests.findAnywhere(hash);
+    const record = core.requests.findAnywhere(hash, atMs);
     // The first attempt has released every key that this call may use again.
     const original = record && !earlier && isKeyHash(hash) ? messageOfRecord(record) : undefined;
     const isFree = original !== undefined && wasCancelledBefore(core, original, marker);
