@@ -8,8 +8,8 @@ import { expect, it } from "vitest";
 import { Driver, observableState, resumed } from "./driver.ts";
 import { histories, runs, Scenario } from "./scenario.ts";
 
-/** Packs a page as soon as it is closed, and again whenever it becomes sparse. */
-const EAGERLY = { sparsePositions: 1 };
+/** Packs a page as soon as it is closed and again as it empties, and keeps its optional planes sparse. */
+const EAGERLY = { sparsePositions: 1, reviewsEagerly: true };
 const NEVER = { sparsePositions: 1_024 };
 
 it("a machine that packs pages eagerly behaves like one that never packs", () => {

@@ -17,7 +17,7 @@ import { UnreportedBlocks } from "./fan-in/unreported-blocks.ts";
 import { GroupHistories } from "./history/message-history.ts";
 import { MoveTaskTable } from "./moves/move-tasks.ts";
 import { DeadlineIndex } from "./order/deadline-index.ts";
-import { PagePool } from "./pages/page-pool.ts";
+import { PagePool, type PoolOptions } from "./pages/page-pool.ts";
 import type { QueuePage, QueueState } from "./queue.ts";
 import { GroupJobs } from "./queue-jobs.ts";
 import { RetentionClock } from "./retention-clock.ts";
@@ -87,9 +87,7 @@ export const STEP = {
 } as const;
 
 /** Settings that affect only speed and memory use. Tests vary them to prove that. */
-export interface MachineTuning {
-  /** A page of the message index is shrunk when it has at least this many positions per live message. */
-  readonly sparsePositions?: number;
+export interface MachineTuning extends PoolOptions {
   /** Whether consecutive messages are processed together, which is the default. See ranges.ts. */
   readonly usesRanges?: boolean;
 }
@@ -181,10 +179,10 @@ export class Core {
   /** The observer that the leader has attached. Not replicated. */
   leaseObserver: LeaseObserver | undefined = undefined;
 
-  constructor(group: GroupId, { sparsePositions, usesRanges = true }: MachineTuning = {}) {
+  constructor(group: GroupId, { usesRanges = true, ...pool }: MachineTuning = {}) {
     this.group = group;
     this.usesRanges = usesRanges;
-    this.pool = new PagePool(sparsePositions);
+    this.pool = new PagePool(pool);
   }
 
   /** Returns the attributes of a catalogue record's queue, or those with which it is to be created. Group 0 only. */

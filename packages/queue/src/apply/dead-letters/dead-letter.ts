@@ -241,7 +241,7 @@ export function appendMovedMessage(
   else if (origin.groupKey !== undefined) joinTenant(core, page, position, origin.groupKey);
   const count = arrival.origin.countOnArrival;
   if (count > 0) {
-    core.pool.ensureLeasePlane(page);
+    core.pool.ensureLeaseRow(page, position);
     page.setLease(position, { token: 0, leaseMs: 0, firstReceived: arrival.firstReceived, count });
   }
   if (arrival.failure !== "") storeFailure(core, page, position, arrival.failure);

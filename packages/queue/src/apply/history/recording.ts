@@ -53,22 +53,22 @@ export function recordReceiver(
   if (queue.history === undefined) return;
   const receiver = { worker, wallMs: core.wall };
   leased.forEachMessage((page, position) => {
-    receiversOf(page)[page.row(position)] = receiver;
+    receiversOf(page)[page.leaseRow(position)] = receiver;
   });
 }
 
 /** Remembers the end of a run that uses no attempt, if its worker is known. The page must have been touched. */
 export function recordUncountedRun(core: Core, page: QueuePage, position: number): void {
-  const receiver = page.receivers?.[page.row(position)];
+  const receiver = page.receivers?.[page.leaseRow(position)];
   if (receiver === undefined || !core.rules.recordsEveryRun) return;
   const endedAtMs = Math.max(core.wall, receiver.wallMs);
-  receiversOf(page)[page.row(position)] = { endedAtMs, ...receiver };
+  receiversOf(page)[page.leaseRow(position)] = { endedAtMs, ...receiver };
 }
 
 /** Forgets the run of a message whose position is being taken by another. */
 export function forgetUncountedRun(page: QueuePage, position: number): void {
-  if (page.receivers?.[page.row(position)]?.endedAtMs !== undefined)
-    page.receivers[page.row(position)] = undefined;
+  if (page.receivers?.[page.leaseRow(position)]?.endedAtMs !== undefined)
+    page.receivers[page.leaseRow(position)] = undefined;
 }
 
 /**
@@ -89,7 +89,7 @@ export function recordFinished(
   history.lastPosition = Math.max(history.lastPosition + 1, byClock);
   const writer = chunk.records;
   const start = beginItem(writer, core, page, position);
-  const receiver = page.receivers?.[page.row(position)];
+  const receiver = page.receivers?.[page.leaseRow(position)];
   const hasAttempt = page.receivesHere(position) > 0 && page.token(position) > 0;
   // A lease that was undone has neither a token nor an end, and its worker never ran the message.
   const hasRun = outcome !== "moved" && (hasAttempt || receiver?.endedAtMs !== undefined);
@@ -127,7 +127,7 @@ export function recordTrace(core: Core, page: QueuePage, position: number, stack
 
 /** Stores the worker of an attempt that has just failed, if the queue keeps history. */
 export function recordFailedWorker(core: Core, page: QueuePage, position: number): void {
-  const worker = page.receivers?.[page.row(position)]?.worker ?? "";
+  const worker = page.receivers?.[page.leaseRow(position)]?.worker ?? "";
   if (worker !== "" && core.rules.recordsEveryRun) writeTrace(core, page, position, ["", worker]);
 }
 
@@ -223,7 +223,7 @@ function runMsOf(
   position: number,
   outcome: FinishOutcome,
 ): number | undefined {
-  const receiver = page.receivers?.[page.row(position)];
+  const receiver = page.receivers?.[page.leaseRow(position)];
   if (receiver?.endedAtMs !== undefined) return receiver.endedAtMs - receiver.wallMs;
   if (page.state(position) === STATE.leased) {
     const deadline = page.visibleAt(position);

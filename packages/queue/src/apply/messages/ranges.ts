@@ -38,6 +38,8 @@ const PLAIN_LEASE = STATE.leased | FLAG_LEASE;
 /** The bits of word 5 of a base row that hold the high byte of the visible-at time. */
 const VISIBLE_AT_HIGH = 0xff_0000;
 const DELAY_BYTES = 4;
+/** A range needs a dense lease plane. A shorter range than this does not justify converting a sparse one. */
+const DENSE_RANGE_MIN = 16;
 
 /** Advances the call past a body record, or past a row of a stored batch, and returns the message's size class. */
 export function passMessage(call: Call, isBatch: boolean): number {
@@ -104,9 +106,11 @@ export function leaseRange(
   { page, first }: { readonly page: QueuePage; readonly first: number },
   budget: { messages: number; bytes: number },
 ): void {
-  const { base, ready, queue, lease, firstSequence } = page;
-  if (lease === undefined || !startsRange(core, page, first) || page.receiveCount(first) !== 1)
-    return;
+  if (page.leasePositions !== undefined && budget.messages < DENSE_RANGE_MIN) return;
+  if (!startsRange(core, page, first) || page.receiveCount(first) !== 1) return;
+  if (page.leasePositions !== undefined && page.freshCount < DENSE_RANGE_MIN) return;
+  const { base, ready, queue, firstSequence } = page;
+  const lease = core.pool.ensureLeasePlane(page);
   const token = lease[first * LEASE_WORDS + TOKEN_WORD] ?? 0;
   if (!isNear(token + PAGE_POSITIONS_MAX)) return;
   const durationAndCount = lease[first * LEASE_WORDS + 1] ?? 0;
@@ -153,7 +157,7 @@ export function deleteRange(
   receipt: { readonly sequence: number; readonly token: number; readonly max: number },
 ): number {
   const page = queue.find(receipt.sequence);
-  if (page?.lease === undefined) return 0;
+  if (page?.lease === undefined || page.leasePositions !== undefined) return 0;
   const { base, lease, firstSequence, tokenBase } = page;
   const first = receipt.sequence - firstSequence;
   if (!startsRange(core, page, first) || page.token(first) !== receipt.token) return 0;
@@ -174,6 +178,7 @@ export function deleteRange(
   releaseBodies(core, page, first + 1, position);
   core.deadlines.removeRange(page, first, count);
   page.live -= count;
+  page.changesUntilReview -= count;
   queue.inFlight -= count;
   core.stored -= count;
   core.leaseObserver?.onFinished(queue.id, receipt.token + 1, count);

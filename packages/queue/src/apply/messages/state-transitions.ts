@@ -24,7 +24,13 @@ import {
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import { takeSequence } from "../../state/queue.ts";
 import { afterLeaseEnded, parkEarly } from "../limits/parking.ts";
-import { isInReadyHeap, isOfTenant, tenantNotReady, tenantReady } from "../order/fair.ts";
+import {
+  isInReadyHeap,
+  isOfTenant,
+  reserveHeapNode,
+  tenantNotReady,
+  tenantReady,
+} from "../order/fair.ts";
 import { groupDetached, groupReady, leaveGroup } from "../order/fifo.ts";
 import { detachJob, startTimeToLive } from "./job-index.ts";
 
@@ -132,7 +138,8 @@ export function putReady(core: Core, page: QueuePage, position: number): void {
 
 /** Makes a detached message delayed until `time`. */
 export function putDelayed(core: Core, page: QueuePage, position: number, time: number): void {
-  core.pool.ensureLeasePlane(page);
+  core.pool.ensureLeaseRow(page, position);
+  if (page.queue.fair !== undefined) reserveHeapNode(page, position);
   page.setState(position, STATE.delayed);
   page.setVisibleAt(position, time);
   core.deadlines.insert(page, position);
@@ -184,6 +191,7 @@ export function detach(core: Core, page: QueuePage, position: number): void {
       assert(false, "only a ready, delayed or leased message can be detached");
   }
   if (queue.fifo !== undefined) groupDetached(page, position);
+  if (--page.changesUntilReview <= 0) core.pool.scheduleReview(page);
 }
 
 /** Deletes a detached message and releases its body. The page is freed with its last message. */
@@ -206,6 +214,7 @@ export function removeMessage(core: Core, page: QueuePage, position: number): vo
   core.stored -= 1;
   if (page.live > 0) {
     if (page.live <= page.packAt) core.pool.schedulePacking(page);
+    if (--page.changesUntilReview <= 0) core.pool.scheduleReview(page);
     return;
   }
   const last = queue.pages.last();

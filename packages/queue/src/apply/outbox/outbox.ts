@@ -51,7 +51,7 @@ export function enterLane(core: Core, message: Located, target: number, tag: num
   entering.token = queue.nextOutboxNumber;
   entering.count = page.receiveCount(position);
   entering.firstReceived = entering.count === 0 ? 0 : page.firstReceived(position);
-  core.pool.ensureLeasePlane(page);
+  core.pool.ensureLeaseRow(page, position);
   page.setState(position, STATE.outbox);
   page.setLease(position, entering);
   setMarks(page, position, 0);

@@ -7,7 +7,6 @@
  * work is proportional to the number of pages that hold a survivor. All other pages are left to the incremental sweep.
  */
 
-import { must } from "@kqueuey/base";
 import { sizeOfClass } from "../../format/messages/size-class.ts";
 import type { Core } from "../../state/core.ts";
 import { FairState } from "../../state/order/fair-state.ts";
@@ -110,7 +109,7 @@ function survives(page: QueuePage, position: number): boolean {
 /** Marks the survivors and deletes the other messages. It may visit millions, so it reads the planes directly. */
 function purgeRows(core: Core, page: QueuePage, runningRows: ReadonlySet<number>): void {
   const { base, queue } = page;
-  const lease = must(page.lease, "a lease plane for a message that outlives a purge");
+  const lease = core.pool.ensureLeasePlane(page);
   const rowCount = page.rows === undefined ? page.used : page.rowCount;
   const ownId = queue.publicId;
   let live = 0;

@@ -58,7 +58,7 @@ export function closeAllowance({ budget }: Core, allowance: Allowance): boolean 
  */
 export function grant(core: Core, page: QueuePage, position: number, leaseMs: number): void {
   core.touch(page);
-  core.pool.ensureLeasePlane(page);
+  core.pool.ensureLeaseRow(page, position);
   detach(core, page, position);
   const queue = page.queue;
   const token = queue.nextToken;
@@ -69,7 +69,7 @@ export function grant(core: Core, page: QueuePage, position: number, leaseMs: nu
   page.setLease(position, { token, leaseMs, firstReceived, count: before + 1 });
   core.chain.mix(page.firstSequence + position);
   // The history may have been turned off, and the previous receiver would then be left in place.
-  if (page.receivers !== undefined) page.receivers[page.row(position)] = undefined;
+  if (page.receivers !== undefined) page.receivers[page.leaseRow(position)] = undefined;
   if (queue.jobs !== undefined && page.group(position) > 0)
     chargeGroup(core, queue, page.group(position));
   if (leaseMs > 0) putLeased(core, page, position, core.now + leaseMs);

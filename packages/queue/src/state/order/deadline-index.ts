@@ -58,7 +58,7 @@ export class DeadlineIndex {
     return list === undefined ? NO_REFERENCE : list.reference + list.head;
   }
 
-  /** Inserts a message whose due time is already set. Its page must have a lease plane. */
+  /** Inserts a message whose due time is already set. It must have a lease row. */
   insert(page: Page, position: number): void {
     const list = this.#lists.get(page.index) ?? this.#addList(page);
     list.queueId = page.queue.id;
@@ -90,7 +90,8 @@ export class DeadlineIndex {
   }
 
   /**
-   * Inserts the `count` positions after `first`, which was just inserted with their deadline. The page is not packed.
+   * Inserts the `count` positions after `first`, which was just inserted with their deadline. The page is dense and
+   * not packed.
    */
   insertRange(page: Page, first: number, count: number): void {
     const list = this.#listOf(page);
@@ -151,9 +152,9 @@ export class DeadlineIndex {
   /** Makes two positions neighbours, and updates the heap if that changes the head of the list. */
   #join(list: DeadlineList, page: Page, previous: number, next: number): void {
     const lease = must(page.lease, "a lease plane for a deadline");
-    if (next !== NO_POSITION) lease[page.row(next) * LEASE_WORDS + PREVIOUS_WORD] = previous;
+    if (next !== NO_POSITION) lease[page.leaseRow(next) * LEASE_WORDS + PREVIOUS_WORD] = previous;
     if (previous !== NO_POSITION) {
-      lease[page.row(previous) * LEASE_WORDS + NEXT_WORD] = next;
+      lease[page.leaseRow(previous) * LEASE_WORDS + NEXT_WORD] = next;
       return;
     }
     list.head = next;
@@ -170,5 +171,5 @@ function isBefore(page: Page, listed: number, dueAt: number, position: number): 
 }
 
 function linkOf(page: Page, position: number, word: number): number {
-  return page.lease?.[page.row(position) * LEASE_WORDS + word] ?? NO_POSITION;
+  return page.lease?.[page.leaseRow(position) * LEASE_WORDS + word] ?? NO_POSITION;
 }

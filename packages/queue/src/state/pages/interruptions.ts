@@ -17,22 +17,23 @@ export const FLAG_STOPPING = 0x10;
 /** The parts of a `Page` that hold interruptions. */
 export interface InterruptedPage {
   readonly rowCount: number;
+  readonly leasePositions: readonly number[] | undefined;
   readonly used: number;
   interruptions: Uint8Array | undefined;
-  row(position: number): number;
+  leaseRow(position: number): number;
   state(position: number): number;
 }
 
 /** Returns the byte of a message. */
 export function interruptionsOf(page: InterruptedPage, position: number): number {
-  return page.interruptions?.[page.row(position)] ?? 0;
+  return page.interruptions?.[page.leaseRow(position)] ?? 0;
 }
 
-/** Replaces the byte of a message. */
+/** Replaces the byte of a message, which must have a lease row unless the byte is 0. */
 export function setInterruptions(page: InterruptedPage, position: number, byte: number): void {
   if (page.interruptions === undefined && byte === 0) return;
-  page.interruptions ??= new Uint8Array(page.rowCount);
-  page.interruptions[page.row(position)] = byte;
+  page.interruptions ??= new Uint8Array(page.leasePositions?.length ?? page.rowCount);
+  page.interruptions[page.leaseRow(position)] = byte;
 }
 
 /** Clears `FLAG_STOPPING`, because the lease has ended. */

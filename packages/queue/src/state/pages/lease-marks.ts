@@ -22,20 +22,21 @@ export const GRACES_MASK = 0xf0;
 /** The parts of a `Page` that hold marks. */
 export interface MarkedPage {
   readonly rowCount: number;
+  readonly leasePositions: readonly number[] | undefined;
   marks: Uint8Array | undefined;
-  row(position: number): number;
+  leaseRow(position: number): number;
 }
 
 /** Returns the marks of a message. */
 export function marksOf(page: MarkedPage, position: number): number {
-  return page.marks?.[page.row(position)] ?? 0;
+  return page.marks?.[page.leaseRow(position)] ?? 0;
 }
 
-/** Replaces the marks of a message. */
+/** Replaces the marks of a message, which must have a lease row unless they are 0. */
 export function setMarks(page: MarkedPage, position: number, marks: number): void {
   if (page.marks === undefined && marks === 0) return;
-  page.marks ??= new Uint8Array(page.rowCount);
-  page.marks[page.row(position)] = marks;
+  page.marks ??= new Uint8Array(page.leasePositions?.length ?? page.rowCount);
+  page.marks[page.leaseRow(position)] = marks;
 }
 
 /** Clears the marks of a message that are not in `mask`. */

@@ -50,6 +50,7 @@ interface StoredPage extends MarkedPage, InterruptedPage, NotificationPage, RunP
   readonly origin: Uint32Array | undefined;
   readonly jobs: PageJobs | undefined;
   readonly receivers: (Receiver | undefined)[] | undefined;
+  originRow(position: number): number;
   token(position: number): number;
   leaseMsAndCount(position: number): number;
   firstReceived(position: number): number;
@@ -152,7 +153,7 @@ function encodeDetails(writer: ByteWriter, page: StoredPage, position: number): 
   }
   if ((flags & FLAG_ORIGIN) !== 0) {
     for (let word = 0; word < ORIGIN_WORDS; word++) {
-      writer.u32(page.origin?.[page.row(position) * ORIGIN_WORDS + word] ?? 0);
+      writer.u32(page.origin?.[page.originRow(position) * ORIGIN_WORDS + word] ?? 0);
     }
   }
   if ((flags & FLAG_FAILED) !== 0) writer.text(page.failure(position));

@@ -1,20 +1,61 @@
-/** Allocates the pages of a machine, resolves 32-bit message references, and recycles the memory of freed pages. */
+/**
+ * Allocates the pages of a machine, resolves 32-bit message references, and recycles the memory that pages give up.
+ *
+ * Messages can be delivered in any order, so the pool does not wait for a page to become empty. It *reviews* a page
+ * whose messages have changed: it shrinks or frees the lease columns, and packs the page if enough messages are gone.
+ * The pages that were scheduled last are left alone. A queue that is drained in order therefore frees each page before
+ * its review, and pays nothing for it.
+ */
 
 import { assert, must } from "@kqueuey/base";
-import { LEASE_WORDS } from "./lease-plane.ts";
-import { firstPackedAt, packPage, SPARSE_POSITIONS } from "./packing.ts";
+import { LEASE_WORDS, NO_BASE } from "./lease-plane.ts";
+import { isMostlyInFlight, shrinkLeaseRows } from "./lease-rows.ts";
+import {
+  firstPackedAt,
+  packPage,
+  SPARSE_POSITIONS,
+  shrinkJobs,
+  shrinkOriginPlane,
+} from "./packing.ts";
 import type { PageOwner, PageStart } from "./page.ts";
 import { Page } from "./page.ts";
 import { BASE_WORDS, PAGE_POSITIONS_MAX, PAGE_POSITIONS_MIN } from "./page-layout.ts";
 import type { PageRuns } from "./page-runs.ts";
+import { grownList, relistLeaseRows, SPARSE_ROWS_MIN, sparseList, takeRow } from "./sparse-rows.ts";
 
 /** The maximum number of freed arrays of each kind that are kept per page size. */
 const SPARE_MAX = 64;
+/** The maximum number of freed sparse lease planes that are kept. One receive may need one for each message. */
+const SPARE_SPARSE_MAX = 256;
 /** The maximum number of pages that one call packs. A purge can make thousands of them sparse. */
 const PACKED_PAGES_MAX = 256;
+/** The limits of reviews, and those that make tests with few messages reach them. */
+const REVIEWS = {
+  lazy: { waitingMax: 16, sizeMin: 64, deadRowsMin: 64 },
+  eager: { waitingMax: 0, sizeMin: 0, deadRowsMin: 2 },
+} as const;
+/** A value of `changesUntilReview` that does not run out. */
+const NEVER = 0x3fff_ffff;
 const SIZES = 6;
 /** The null message reference. */
 export const NO_REFERENCE = 0xffff_ffff;
+
+/** Settings of a pool that only tests change. */
+export interface PoolOptions {
+  /** A page is packed at the latest when it has this many positions per live message. */
+  readonly sparsePositions?: number;
+  /** Whether every page that has changed is reviewed after the entry, however small it is. */
+  readonly reviewsEagerly?: boolean;
+}
+
+interface ReviewLimits {
+  /** The number of scheduled pages that are left alone. */
+  readonly waitingMax: number;
+  /** A smaller page is never reviewed, and its lease columns are always dense. */
+  readonly sizeMin: number;
+  /** A review packs a page if that frees this many rows. */
+  readonly deadRowsMin: number;
+}
 
 interface SpareMemory {
   readonly bases: Uint32Array[];
@@ -34,9 +75,17 @@ export class PagePool<Owner extends PageOwner = PageOwner> {
   /** Pages that are waiting to be packed. Those that become empty first are skipped. */
   readonly #sparse: Page<Owner>[] = [];
   readonly #sparsePositions: number;
+  /** The pages that are waiting for a review, oldest first. */
+  readonly #unreviewed = new Set<Page<Owner>>();
+  readonly #reviews: ReviewLimits;
+  /** Freed sparse lease planes of the smallest size. The three stacks have the same length. */
+  readonly #spareLists: number[][] = [];
+  readonly #spareLeases: Uint32Array[] = [];
+  readonly #spareMarks: (Uint8Array | undefined)[] = [];
 
-  constructor(sparsePositions: number = SPARSE_POSITIONS) {
+  constructor({ sparsePositions = SPARSE_POSITIONS, reviewsEagerly = false }: PoolOptions = {}) {
     this.#sparsePositions = sparsePositions;
+    this.#reviews = reviewsEagerly ? REVIEWS.eager : REVIEWS.lazy;
   }
 
   /** Allocates a page. Without `runs`, the contents of its rows are undefined until written. */
@@ -54,11 +103,43 @@ export class PagePool<Owner extends PageOwner = PageOwner> {
     return page;
   }
 
-  /** Allocates the page's lease plane if it has none. Its contents are undefined until written. */
-  ensureLeasePlane(page: Page<Owner>): void {
-    if (page.lease !== undefined) return;
-    const spare = page.rows === undefined ? this.#spareFor(page.size).leases.pop() : undefined;
-    page.lease = spare ?? new Uint32Array(page.rowCount * LEASE_WORDS);
+  /** Gives a position a row in the lease columns if it has none. Its lease words are undefined until written. */
+  ensureLeaseRow(page: Page<Owner>, position: number): void {
+    if (page.lease === undefined) this.#addLeasePlane(page);
+    const list = page.leasePositions;
+    if (list === undefined || takeRow(list, position)) return;
+    const grown = grownList(page, list, position);
+    if (grown === undefined) this.ensureLeasePlane(page);
+    else relistLeaseRows(page, grown);
+  }
+
+  /** Returns a dense lease plane for the page, which has a row for every position. */
+  ensureLeasePlane(page: Page<Owner>): Uint32Array {
+    if (page.leasePositions !== undefined) relistLeaseRows(page, undefined);
+    else if (page.lease !== undefined) return page.lease;
+    const spares = page.rows === undefined ? this.#spareFor(page.size).leases : undefined;
+    page.lease ??= spares?.pop() ?? new Uint32Array(page.rowCount * LEASE_WORDS);
+    this.scheduleReview(page);
+    return page.lease;
+  }
+
+  /** The plane is dense while few pages are in use, which is the sign of a drain in order. */
+  #addLeasePlane(page: Page<Owner>): void {
+    const { waitingMax, sizeMin } = this.#reviews;
+    if (page.size < sizeMin || this.#unreviewed.size < waitingMax) {
+      this.ensureLeasePlane(page);
+      return;
+    }
+    page.leasePositions = this.#spareLists.pop() ?? sparseList([], SPARSE_ROWS_MIN);
+    page.lease = this.#spareLeases.pop() ?? new Uint32Array(SPARSE_ROWS_MIN * LEASE_WORDS);
+    page.marks = this.#spareMarks.pop();
+    this.scheduleReview(page);
+  }
+
+  /** Schedules a review of the page's memory. */
+  scheduleReview(page: Page<Owner>): void {
+    page.changesUntilReview = NEVER;
+    if (page.size >= this.#reviews.sizeMin) this.#unreviewed.add(page);
   }
 
   /** Called when a page stops accepting messages, which makes it eligible for packing. */
@@ -74,14 +155,70 @@ export class PagePool<Owner extends PageOwner = PageOwner> {
     this.#sparse.push(page);
   }
 
-  /** Packs some scheduled pages. Call it only between entries, when no operation on a message is in progress. */
+  /** Reviews and packs scheduled pages. Call it only between entries, when no operation on a message is in progress. */
   packSparse(): void {
-    if (this.#sparse.length === 0) return;
-    for (const page of this.#sparse.splice(-PACKED_PAGES_MAX)) {
-      if (page.live === 0 || page.purged) continue;
-      this.#recyclePlanes(page);
-      packPage(page);
+    if (this.#sparse.length > 0) {
+      for (const page of this.#sparse.splice(-PACKED_PAGES_MAX))
+        if (page.live > 0 && !page.purged) this.#pack(page);
     }
+    const { waitingMax } = this.#reviews;
+    if (this.#unreviewed.size <= waitingMax) return;
+    // The work is proportional to the changes that have scheduled these pages.
+    for (const page of this.#unreviewed) {
+      this.#review(page);
+      if (this.#unreviewed.size <= waitingMax) return;
+    }
+  }
+
+  /** Shrinks a page that has just been decoded, whose planes are all dense. */
+  shrinkLoaded(page: Page<Owner>): void {
+    this.packSparse();
+    if (page.size < this.#reviews.sizeMin) return;
+    shrinkOriginPlane(page);
+    this.#review(page);
+  }
+
+  #review(page: Page<Owner>): void {
+    this.#unreviewed.delete(page);
+    if (page.purged) return;
+    const users = page.lease === undefined ? 0 : shrinkLeaseRows(page);
+    if (users === 0) this.#freeLeaseColumns(page);
+    // A review visits the rows in use, so the next one waits until half as many changes have paid for it.
+    page.changesUntilReview = users >>> 1;
+    if (this.#isWorthPacking(page)) this.#pack(page);
+    else shrinkJobs(page);
+  }
+
+  /** Packing ends the use of ranges, so it spares a page whose fresh messages are being delivered in order. */
+  #isWorthPacking(page: Page<Owner>): boolean {
+    const isClosed = page.packAt > 0;
+    if (!isClosed || page.rowCount - page.live < this.#reviews.deadRowsMin) return false;
+    return (page.freshCount === 0 || page.chain !== undefined) && !isMostlyInFlight(page);
+  }
+
+  #pack(page: Page<Owner>): void {
+    this.#recyclePlanes(page);
+    packPage(page);
+  }
+
+  #freeLeaseColumns(page: Page<Owner>): void {
+    const { lease, leasePositions: list } = page;
+    if (lease === undefined) return;
+    if (list?.length === SPARSE_ROWS_MIN && this.#spareLists.length < SPARE_SPARSE_MAX) {
+      this.#spareLists.push(list);
+      this.#spareLeases.push(lease);
+      this.#spareMarks.push(page.marks);
+    }
+    this.#recycleDenseLeasePlane(page);
+    page.lease = undefined;
+    page.leasePositions = undefined;
+    page.tokenBase = NO_BASE;
+    page.tokenHighs = undefined;
+    page.firstReceivedBase = NO_BASE;
+    page.firstReceivedHighs = undefined;
+    page.marks = undefined;
+    page.interruptions = undefined;
+    page.receivers = undefined;
   }
 
   /** Frees a page and recycles its memory. Nothing may refer to the page any more. */
@@ -89,17 +226,24 @@ export class PagePool<Owner extends PageOwner = PageOwner> {
     assert(this.#pages[page.index] === page, "a page must not be freed twice");
     this.#pages[page.index] = undefined;
     this.#freeIndexes.push(page.index);
+    this.#unreviewed.delete(page);
     const { bitmaps } = this.#spareFor(page.size);
     if (bitmaps.length < SPARE_MAX) bitmaps.push(page.ready.fill(0));
     this.#recyclePlanes(page);
   }
 
   /** Keeps the planes for the next page of this size. The planes of a packed page are too small to reuse. */
-  #recyclePlanes({ size, rows, base, lease }: Page<Owner>): void {
-    if (rows !== undefined) return;
-    const { bases, leases } = this.#spareFor(size);
-    if (bases.length < SPARE_MAX) bases.push(base);
-    if (lease !== undefined && leases.length < SPARE_MAX) leases.push(lease);
+  #recyclePlanes(page: Page<Owner>): void {
+    if (page.rows !== undefined) return;
+    const { bases } = this.#spareFor(page.size);
+    if (bases.length < SPARE_MAX) bases.push(page.base);
+    this.#recycleDenseLeasePlane(page);
+  }
+
+  #recycleDenseLeasePlane({ size, rows, lease, leasePositions }: Page<Owner>): void {
+    if (lease === undefined || (rows ?? leasePositions) !== undefined) return;
+    const { leases } = this.#spareFor(size);
+    if (leases.length < SPARE_MAX) leases.push(lease);
   }
 
   /** Returns the page of a reference. A reference is page index * 512 + position. */
@@ -122,7 +266,7 @@ export class PagePool<Owner extends PageOwner = PageOwner> {
 
   /** The size in bytes of the recycled memory. */
   get spareBytes(): number {
-    let bytes = 0;
+    let bytes = this.#spareLeases.length * SPARSE_ROWS_MIN * LEASE_WORDS * 4;
     for (const { bases, bitmaps, leases } of this.#spare) {
       for (const array of [...bases, ...bitmaps, ...leases]) bytes += array.byteLength;
     }

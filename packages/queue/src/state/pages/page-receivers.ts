@@ -16,16 +16,19 @@ export interface Receiver {
 
 interface ReceiverPage {
   readonly rowCount: number;
+  readonly leasePositions: readonly number[] | undefined;
   readonly used: number;
   receivers: (Receiver | undefined)[] | undefined;
-  row(position: number): number;
+  leaseRow(position: number): number;
   /** It is 0 for a deleted message. */
   state(position: number): number;
 }
 
 /** Returns the column of a page, and creates it if necessary. */
 export function receiversOf(page: ReceiverPage): (Receiver | undefined)[] {
-  page.receivers ??= new Array<Receiver | undefined>(page.rowCount).fill(undefined);
+  page.receivers ??= new Array<Receiver | undefined>(
+    page.leasePositions?.length ?? page.rowCount,
+  ).fill(undefined);
   return page.receivers;
 }
 
@@ -33,7 +36,7 @@ export function receiversOf(page: ReceiverPage): (Receiver | undefined)[] {
 export function encodeReceivers(writer: ByteWriter, page: ReceiverPage): void {
   let last: Receiver | undefined;
   for (let position = 0; position < page.used && page.receivers !== undefined; position++) {
-    const receiver = page.receivers[page.row(position)];
+    const receiver = page.receivers[page.leaseRow(position)];
     if (page.state(position) === 0 || isSame(receiver, last)) continue;
     last = receiver;
     writer.u16(position);
@@ -45,7 +48,7 @@ export function encodeReceivers(writer: ByteWriter, page: ReceiverPage): void {
   }
 }
 
-/** Reads the column from the rest of a page's unit, before the page is packed. Invalid fields fail the reader. */
+/** Reads the column from the rest of a page's unit, while the page is dense. Invalid fields fail the reader. */
 export function decodeReceivers(reader: ByteReader, page: ReceiverPage): void {
   for (let least = 0; reader.remaining > 0; ) {
     const position = reader.u16();

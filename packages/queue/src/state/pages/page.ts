@@ -23,7 +23,7 @@ import {
   TOKEN_WORD,
   widenColumn,
 } from "./lease-plane.ts";
-import type { Origin } from "./origin.ts";
+import { enqueuedSecondAt, type Origin, POSTPONEMENTS_SHIFT, writeOrigin } from "./origin.ts";
 import { encodePage } from "./page-encoding.ts";
 import { PageJobs } from "./page-jobs.ts";
 import {
@@ -41,9 +41,6 @@ import type { Receiver } from "./page-receivers.ts";
 import { expandRuns, type PageRuns } from "./page-runs.ts";
 
 const HIGH = 0x1_0000_0000;
-const SECOND_BIAS = 0x100_0000_0000;
-const SECOND_HIGH_MASK = 0x1ff;
-const POSTPONEMENTS_SHIFT = 25;
 
 /** The parts of its queue that a page needs. */
 export interface PageOwner {
@@ -88,9 +85,13 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   runs: PageRuns | undefined = undefined;
   readonly ready: Uint32Array;
   /** In a packed page, the row of each position. Positions that were dead at packing share row 0, which is all zero. */
-  rows: Uint8Array | undefined = undefined;
+  rows: Uint8Array | Uint16Array | undefined = undefined;
   /** The live message count at which the page will be packed, or 0 for never. */
   packAt = 0;
+  /** The number of state changes of messages after which the pool reviews the page's memory. */
+  changesUntilReview = 1;
+  /** The position of each row of the lease columns, while they are sparse. See sparse-rows.ts. */
+  leasePositions: number[] | undefined = undefined;
   lease: Uint32Array | undefined = undefined;
   /** The base of the lease plane's token offsets. `tokenHighs` replaces it once the column is wide. */
   tokenBase: number = NO_BASE;
@@ -100,17 +101,18 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   firstReceivedHighs: Uint16Array | undefined = undefined;
   marks: Uint8Array | undefined = undefined;
   interruptions: Uint8Array | undefined = undefined;
+  originPositions: number[] | undefined = undefined;
   origin: Uint32Array | undefined = undefined;
   notifications: Uint32Array | undefined = undefined;
   /** False if no message of the page has an origin queue. It may differ between replicas. */
   hasMovedMessages = false;
   /** Only in FIFO queues. */
   chain: Uint32Array | undefined = undefined;
-  /** Only in standard queues, from the first ready message with a group. */
+  /** Only in standard queues, from the first ready or delayed message with a group or a priority. */
   tree: Uint32Array | undefined = undefined;
   /** The job records by position, from the first message that has one. A packed page drops them with the last one. */
   jobs: PageJobs | undefined = undefined;
-  /** Who last received each message, by row. Only in queues that keep history. */
+  /** Who last received each message, by lease row. Only in queues that keep history. */
   receivers: (Receiver | undefined)[] | undefined = undefined;
   /** False if a later position may have a body in an earlier entry. It may differ between replicas. */
   isInLogOrder = true;
@@ -175,7 +177,19 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return this.rows === undefined ? position : (this.rows[position] ?? 0);
   }
 
-  /** The number of rows in each plane. */
+  /** Returns the position's row in the lease columns, or -1 if they are sparse and have none for it. */
+  leaseRow(position: number): number {
+    if (this.leasePositions !== undefined) return this.leasePositions.indexOf(position);
+    return this.rows === undefined ? position : (this.rows[position] ?? 0);
+  }
+
+  /** Returns the position's row in the origin plane, or -1 if that is sparse and has none for it. */
+  originRow(position: number): number {
+    if (this.originPositions !== undefined) return this.originPositions.indexOf(position);
+    return this.rows === undefined ? position : (this.rows[position] ?? 0);
+  }
+
+  /** The number of rows in each dense plane. */
   get rowCount(): number {
     return this.#base === undefined ? this.size : this.#base.length / BASE_WORDS;
   }
@@ -265,9 +279,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   /** Returns the cluster second from which retention counts. It may be negative, or in the future. */
   enqueuedSecond(position: number): number {
     if ((this.flags(position) & FLAG_ORIGIN) !== 0 && this.origin !== undefined) {
-      const at = this.row(position) * ORIGIN_WORDS;
-      const high = ((this.origin[at + 4] ?? 0) >>> 16) & SECOND_HIGH_MASK;
-      return (this.origin[at + 5] ?? 0) + high * HIGH - SECOND_BIAS;
+      return enqueuedSecondAt(this.origin, this.originRow(position));
     }
     return this.storedSecond(position);
   }
@@ -316,7 +328,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
 
   setJob(position: number, job: Job | undefined): void {
     if (this.jobs === undefined && job === undefined) return;
-    this.jobs ??= new PageJobs(this.firstSequence, this.size);
+    this.jobs ??= new PageJobs(this.firstSequence, this.size, this.full);
     this.queue.jobRecordBytes += this.jobs.set(position, job);
   }
 
@@ -327,9 +339,9 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   }
 
   token(position: number): number {
-    const word = this.lease?.[this.row(position) * LEASE_WORDS + TOKEN_WORD] ?? 0;
+    const word = this.lease?.[this.leaseRow(position) * LEASE_WORDS + TOKEN_WORD] ?? 0;
     if (this.tokenHighs !== undefined)
-      return word + (this.tokenHighs[this.row(position)] ?? 0) * HIGH;
+      return word + (this.tokenHighs[this.leaseRow(position)] ?? 0) * HIGH;
     return word === 0 ? 0 : this.tokenBase + word;
   }
 
@@ -338,15 +350,15 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   }
 
   firstReceived(position: number): number {
-    const word = this.lease?.[this.row(position) * LEASE_WORDS + FIRST_RECEIVED_WORD] ?? 0;
+    const word = this.lease?.[this.leaseRow(position) * LEASE_WORDS + FIRST_RECEIVED_WORD] ?? 0;
     const highs = this.firstReceivedHighs;
-    if (highs !== undefined) return word + (highs[this.row(position)] ?? 0) * HIGH;
+    if (highs !== undefined) return word + (highs[this.leaseRow(position)] ?? 0) * HIGH;
     return word === 0 ? 0 : this.firstReceivedBase + word;
   }
 
   /** Returns the word of the lease plane that has the lease duration and the receive count. */
   leaseMsAndCount(position: number): number {
-    return this.lease?.[this.row(position) * LEASE_WORDS + 1] ?? 0;
+    return this.lease?.[this.leaseRow(position) * LEASE_WORDS + 1] ?? 0;
   }
 
   /** Returns the number of receives so far, excluding those that were undone. */
@@ -387,19 +399,19 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
 
   countOnArrival(position: number): number {
     if ((this.flags(position) & FLAG_ORIGIN) === 0) return 0;
-    return this.origin?.[this.row(position) * ORIGIN_WORDS + 6] ?? 0;
+    return this.origin?.[this.originRow(position) * ORIGIN_WORDS + 6] ?? 0;
   }
 
-  /** Writes the lease words except the deadline links, and sets `FLAG_LEASE`. The lease plane must exist. */
+  /** Writes the lease words except the deadline links, and sets `FLAG_LEASE`. The position must have a lease row. */
   setLease(position: number, value: Lease): void {
     const lease = this.lease;
-    assert(lease !== undefined, "setting a lease requires a lease plane");
+    const at = this.leaseRow(position) * LEASE_WORDS;
+    assert(lease !== undefined && at >= 0, "setting a lease requires a row in the lease plane");
     if (value.count >= COUNT_IN_TABLE) {
       this.queue.countsInTable.set(this.firstSequence + position, value.count);
     } else if (this.queue.countsInTable.size > 0) {
       this.queue.countsInTable.delete(this.firstSequence + position);
     }
-    const at = this.row(position) * LEASE_WORDS;
     const count = Math.min(value.count, COUNT_IN_TABLE);
     const token = value.token - this.tokenBase;
     const firstReceived = value.firstReceived - this.firstReceivedBase;
@@ -428,7 +440,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
       this.tokenHighs = widenColumn(lease, TOKEN_WORD, this.tokenBase);
       this.tokenBase = NO_BASE;
     }
-    this.tokenHighs[this.row(position)] = Math.floor(token / HIGH);
+    this.tokenHighs[this.leaseRow(position)] = Math.floor(token / HIGH);
     return token;
   }
 
@@ -443,7 +455,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
       this.firstReceivedHighs = widenColumn(lease, FIRST_RECEIVED_WORD, base);
       this.firstReceivedBase = NO_BASE;
     }
-    this.firstReceivedHighs[this.row(position)] = Math.floor(firstReceived / HIGH);
+    this.firstReceivedHighs[this.leaseRow(position)] = Math.floor(firstReceived / HIGH);
     return firstReceived;
   }
 
@@ -458,7 +470,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
 
   #writeLeaseMs(position: number, leaseMs: number): void {
     if (this.lease === undefined) return;
-    const at = this.row(position) * LEASE_WORDS + 1;
+    const at = this.leaseRow(position) * LEASE_WORDS + 1;
     this.lease[at] = ((this.lease[at] ?? 0) & ~LEASE_MS_MASK) | leaseMs;
   }
 
@@ -492,25 +504,12 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   }
 
   #originWord(position: number, word: number): number {
-    return this.origin?.[this.row(position) * ORIGIN_WORDS + word] ?? 0;
+    return this.origin?.[this.originRow(position) * ORIGIN_WORDS + word] ?? 0;
   }
 
   /** Writes the origin words and sets `FLAG_ORIGIN`. */
   setOrigin(position: number, origin: Origin): void {
-    this.origin ??= new Uint32Array(this.rowCount * ORIGIN_WORDS);
-    const at = this.row(position) * ORIGIN_WORDS;
-    const second = origin.enqueuedSecond + SECOND_BIAS;
-    this.origin[at] = origin.queue;
-    this.origin[at + 1] = origin.sequence;
-    this.origin[at + 2] = origin.source;
-    this.origin[at + 3] =
-      Math.floor(origin.queue / HIGH) | (Math.floor(origin.sequence / HIGH) << 16);
-    this.origin[at + 4] =
-      Math.floor(origin.source / HIGH) |
-      (checkField(Math.floor(second / HIGH), 9) << 16) |
-      (checkField(origin.postponements ?? 0, 7) << POSTPONEMENTS_SHIFT);
-    this.origin[at + 5] = second;
-    this.origin[at + 6] = origin.countOnArrival;
+    writeOrigin(this, position, origin);
     this.setFlag(position, FLAG_ORIGIN);
     this.hasMovedMessages ||= origin.queue !== 0;
     if (origin.enqueuedSecond < this.oldestSecond) this.oldestSecond = origin.enqueuedSecond;
@@ -521,12 +520,12 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     const lease = this.lease;
     assert(lease !== undefined, "an outbox message requires a lease plane");
     this.setLeaseMs(position, tag);
-    lease[this.row(position) * LEASE_WORDS + NEXT_WORD] = queue;
-    lease[this.row(position) * LEASE_WORDS + PREVIOUS_WORD] = Math.floor(queue / HIGH);
+    lease[this.leaseRow(position) * LEASE_WORDS + NEXT_WORD] = queue;
+    lease[this.leaseRow(position) * LEASE_WORDS + PREVIOUS_WORD] = Math.floor(queue / HIGH);
   }
 
   targetQueue(position: number): number {
-    const at = this.row(position) * LEASE_WORDS;
+    const at = this.leaseRow(position) * LEASE_WORDS;
     return (this.lease?.[at + NEXT_WORD] ?? 0) + (this.lease?.[at + PREVIOUS_WORD] ?? 0) * HIGH;
   }
 

@@ -115,7 +115,7 @@ export class CheckpointLoader {
     if (runs !== undefined) this.#runPages.set(page, runs);
     if (page.full) this.#core.pool.onClosed(page);
     // Shrink sparse pages immediately, because many of them at full size might not fit in memory.
-    this.#core.pool.packSparse();
+    this.#core.pool.shrinkLoaded(page);
     const pages = this.#pages.get(queue.id);
     if (pages === undefined) this.#pages.set(queue.id, [page]);
     else pages.push(page);

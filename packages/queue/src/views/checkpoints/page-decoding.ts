@@ -79,6 +79,7 @@ export function decodePage(
     runs === undefined ? decodeRows(core, page, reader, version) : decodeGroups(page, reader);
   if (!isValid) return undefined;
   decodeReceivers(reader, page);
+  if ((page.receivers ?? page.interruptions) !== undefined) core.pool.ensureLeasePlane(page);
   return reader.ok && reader.remaining === 0 ? { page, runs } : undefined;
 }
 

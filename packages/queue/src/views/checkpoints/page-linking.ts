@@ -2,7 +2,12 @@
 
 import { attachJob } from "../../apply/messages/job-index.ts";
 import { trackEnqueueSecond } from "../../apply/messages/state-transitions.ts";
-import { isInReadyHeap, retainTenant, tenantReady } from "../../apply/order/fair.ts";
+import {
+  isInReadyHeap,
+  reserveHeapNode,
+  retainTenant,
+  tenantReady,
+} from "../../apply/order/fair.ts";
 import { linkLast } from "../../apply/order/fifo.ts";
 import type { Core } from "../../state/core.ts";
 import type { Located } from "../../state/message-location.ts";
@@ -38,6 +43,7 @@ function linkMessages(core: Core, page: QueuePage, outbox: Located[]): boolean {
       if (state === STATE.outbox) fifo.groups.retain(group);
       else linkLast(core.pool, fifo, page, position);
     } else if (!linkToTenant(page, position)) return false;
+    if (state === STATE.delayed) reserveHeapNode(page, position);
     if (state === STATE.delayed || state === STATE.leased) core.deadlines.insert(page, position);
     else if (state === STATE.outbox) outbox.push({ page, position });
     else if (fifo === undefined && isInReadyHeap(page, position)) tenantReady(page, position);

@@ -13,6 +13,7 @@ const SAMPLED_PAGES = 64;
 const HEAP_BYTES = {
   page: 350,
   array: 250,
+  list: 48,
   outboxMessage: 16,
   receiveCount: 64,
   receiver: 80,
@@ -108,7 +109,9 @@ function addIndex(usage: MemoryUsage, { pages, fifo, fair, topic, stored }: Queu
 
 function addPage(sum: { heap: number; buffers: number }, page: QueuePage): void {
   const { ready, lease, marks, interruptions, origin, notifications, chain, tree, rows } = page;
-  sum.heap += HEAP_BYTES.page + HEAP_BYTES.array + 8 * (page.receivers?.length ?? 0);
+  sum.heap += HEAP_BYTES.page + HEAP_BYTES.array;
+  for (const list of [page.receivers, page.leasePositions, page.originPositions])
+    if (list !== undefined) sum.heap += HEAP_BYTES.list + 8 * list.length;
   // The messages of one receive are usually neighbours, and share their receiver.
   page.receivers?.forEach((receiver, row, all) => {
     if (receiver !== undefined && receiver !== all[row + 1]) sum.heap += HEAP_BYTES.receiver;

@@ -102,7 +102,7 @@ function leaseAt(page: QueuePage, position: number): CurrentLease | undefined {
     sequence: page.firstSequence + position,
     token: page.token(position),
     grantedAtMs: page.visibleAt(position) - page.leaseMs(position),
-    worker: page.receivers?.[page.row(position)]?.worker ?? "",
+    worker: page.receivers?.[page.leaseRow(position)]?.worker ?? "",
     isCancelled: page.jobs?.options(position)?.endsAs === "cancelled",
   };
 }

@@ -44,6 +44,7 @@ export function measureMemory(core: Core): MemoryView {
   for (const page of core.pool.all()) {
     planeBytes += page.baseBytes + page.leaseBytes + (page.marks?.byteLength ?? 0);
     planeBytes += page.interruptions?.byteLength ?? 0;
+    tableBytes += 8 * ((page.leasePositions?.length ?? 0) + (page.originPositions?.length ?? 0));
     bitmapBytes += page.ready.byteLength;
     originBytes += (page.origin?.byteLength ?? 0) + (page.notifications?.byteLength ?? 0);
     tableBytes += (page.rows?.byteLength ?? 0) + 8 * (page.receivers?.length ?? 0);
