@@ -2,7 +2,7 @@
 import { groupId, Prng } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import type { TestLease } from "./commands.ts";
-import { Driver, encodeEntry, entryOf, observableState, resumed } from "./driver.ts";
+import { Driver, encodeEntry, entryOf, resumed } from "./driver.ts";
 import { leasesIn } from "./fixtures.ts";
 import { deadLettersTo, encodeJobCommand, type JobCommand, type TestJob } from "./job-driver.ts";
 
@@ -92,13 +92,14 @@ test.each([1, 2, 3, 4, 5, 6, 7, 8])(
         const outcomes = driver.apply(data);
         if (driver === dense && outcomes[0]?.["kind"] === "granted")
           leases.push(...leasesIn(outcomes[0]));
-        const { chainHash } = driver.machine;
-        return entry % 10 === 9 ? observableState(driver, outcomes) : { outcomes, chainHash };
+        const { machine, bodies } = driver;
+        const state = entry % 10 === 9 ? [machine.stateHash(), machine.checkInvariants()] : [];
+        // A restored history counts its pinned bodies differently, but keeps the same entries.
+        return { outcomes, chain: machine.chainHash, state, entries: new Set(bodies.keys()) };
       });
       for (const other of others) expect(other).toEqual(expected);
       if (sparse.machine.memory().planeBytes < dense.machine.memory().planeBytes) smaller += 1;
     }
-    expect(sparse.machine.checkInvariants()).toBeUndefined();
     expect(smaller).toBeGreaterThan(ENTRIES / 2);
   },
 );
