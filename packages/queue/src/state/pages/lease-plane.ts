@@ -1,6 +1,7 @@
 /**
  * The layout of a page's lease plane: the typed array that holds the lease of each message in the page. It has five
- * words per position (message) and is allocated with the first lease or delay in the page.
+ * words per row, is allocated with the first lease or delay in the page, and is freed when no message uses it. It may
+ * have rows for only some positions: see sparse-rows.ts.
  *
  *     0  fencing token, relative to the page's base
  *     1  lease duration in ms (26 bits) | receive count (6 bits; 63: see the queue's table) << 26

@@ -31,7 +31,8 @@
  * notification plane, 8 bytes, in pages that hold a copy with an SNS envelope: see notifications.ts.
  *
  * A plane has one row per position or, once the page is packed, one per message that was live at that time: see
- * packing.ts. References, links and ready bitmaps always use positions.
+ * packing.ts. The lease, mark, interruption and origin planes may have even fewer: see sparse-rows.ts. References,
+ * links and ready bitmaps always use positions.
  *
  * A value that exceeds its field would overwrite a neighbour, so setters call `checkField`. Commands cannot fail that
  * check, because they are validated against limits that fit the fields: see page-layout.test.ts.
