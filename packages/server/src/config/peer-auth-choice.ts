@@ -1,6 +1,6 @@
 /**
- * Keeps a node that requires access keys from opening its peer port by accident. The peer port checks no access keys, so
- * whoever is admitted there can read and change all data. Unless that port is on loopback, such a node needs
+ * Keeps a node that requires access keys from opening its peer port by accident. The peer port checks no access keys,
+ * so whoever is admitted there can read and change all data. Unless that port is on loopback, such a node needs
  * `peerTlsDirectory` or an explicit `peerAuth: off`.
  *
  * `load.ts` refuses the configurations that break this rule by themselves. `auth/peer-port-guard.ts` enforces it where
