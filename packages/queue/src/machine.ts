@@ -79,7 +79,7 @@ export class QueueMachine extends MachineQueries {
     return this.#core.requests.archive.archiveIfDue(now);
   }
 
-  /** Frees some archived records that have expired by cluster time `now`. They are not replicated, so no entry is needed. */
+  /** Frees some archived records that have expired by cluster time `now`. Not replicated. */
   expireArchive(now: number): void {
     this.#core.requests.archive.expire(now);
   }

@@ -70,8 +70,8 @@ export function reportsSlotResult(
 }
 
 /**
- * Must be called when a sealed partition turns a message away. It learns nothing more of the slot's jobs, so from now on
- * only a newer generation may report the result of that slot.
+ * Must be called when a sealed partition turns a message away. It learns nothing more of the slot's jobs, so from now
+ * on only a newer generation may report the result of that slot.
  */
 export function passSlotOn(core: Core, queue: QueueState, slot: string | undefined): void {
   if (slot === undefined || queue.jobs === undefined) return;

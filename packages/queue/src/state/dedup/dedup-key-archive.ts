@@ -2,9 +2,9 @@
  * Keeps the deduplication keys of sends to standard queues for a day. Each hour has its own index, so a lookup probes
  * about 25 indexes.
  *
- * A key *ends* when its hour expires, whether or not its record is still stored. Each lookup for a send therefore states
- * the time of that send. The records of a period that an outage has interrupted are stored for a day after the outage,
- * because the courier may have to repeat the send of a follow-up message from before it.
+ * A key *ends* when its hour expires, whether or not its record is still stored. Each lookup for a send therefore
+ * states the time of that send. The records of a period that an outage has interrupted are stored for a day after the
+ * outage, because the courier may have to repeat the send of a follow-up message from before it.
  */
 import { isKeyHash } from "../../format/dedup/request-hash.ts";
 import { IDEMPOTENCY_WINDOW_MS } from "../../format/limits.ts";

@@ -47,8 +47,8 @@ export class PartitionView {
   }
 
   /**
-   * Whether a sealed partition would turn away every message of a valid send without changing its state, unless it knows
-   * the request id.
+   * Whether a sealed partition would turn away every message of a valid send without changing its state, unless it
+   * knows the request id.
    */
   turnsAway(queueId: QueueId, command: Uint8Array, isFifoSend: boolean): boolean {
     const queue = this.#core.queues.get(queueId);
