@@ -1,4 +1,7 @@
-/** Tests claims, suspects, interruptions and graces. Every entry is followed by a restore from a checkpoint. */
+/**
+ * Tests claims, suspects, interruptions, the crash backoff and graces. Every entry is followed by a restore from a
+ * checkpoint.
+ */
 import { must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { KEEP_DEADLINE, KEEP_DEADLINE_STOPPING } from "../src/format/commands/job-commands.ts";
@@ -131,6 +134,7 @@ test("a claim does not revive an expired lease", () => {
 
 const ENDINGS: Readonly<Record<string, (driver: WorkerDriver) => unknown>> = {
   expire: (driver) => driver.advance(LEASE_MS),
+  wait: (driver) => driver.advance(60_000),
   crash: (driver) => driver.settle("release", 0, { isFlagged: true }),
   crashWithReason: (driver) => driver.settle("fail", 0, { isFlagged: true }),
   crashWithPolicy: (driver) =>
@@ -174,7 +178,7 @@ test.each([
     const driver = new WorkerDriver(3);
     for (const steps of deliveries.split(", ")) {
       driver.receive();
-      endDelivery(driver, steps);
+      endDelivery(driver, `${steps} wait`);
     }
     expect(driver.receive()).toMatchObject({
       receiveCounts: [3],
@@ -187,10 +191,86 @@ test("a worker learns that the previous two attempts have crashed, also before t
   const driver = new WorkerDriver(9);
   const reported = ["fail", "expire", "crash", "expire", "fail", "expire"].map((ending) => {
     const { crashedTwice } = driver.receive();
-    must(ENDINGS[ending], ending)(driver);
+    endDelivery(driver, `${ending} wait`);
     return crashedTwice;
   });
   expect(reported).toEqual([undefined, undefined, undefined, [1], [1], undefined]);
+});
+
+describe("the crash backoff", () => {
+  /** Ends the deliveries one after another, and returns for how many whole seconds the message waited after each. */
+  function secondsAfter(driver: WorkerDriver, deliveries: string): number[] {
+    return deliveries.split(", ").map((delivery) => {
+      const [consumer, steps = ""] = delivery.split(": ");
+      driver.receive({ claimsLastAttempts: consumer === "worker" });
+      endDelivery(driver, steps);
+      let seconds = 0;
+      for (; driver.depth()[2] === 1; seconds++) driver.advance(1_000);
+      return seconds;
+    });
+  }
+  const killed = (count: number): string => Array(count).fill("worker: expire").join(", ");
+
+  test.each([
+    ["a plain queue", {}, undefined],
+    ["a fair queue", {}, "g"],
+    ["a FIFO queue", FIFO_QUEUE, undefined],
+    ["a queue with a limit", { jobs: { limit: atOnce(1) } }, undefined],
+  ])("the delay in %s doubles from five seconds to a minute", (_, attributes, group) => {
+    const waits = secondsAfter(new WorkerDriver(25, attributes, group), killed(7));
+    for (const [at, longest] of [0, 5, 10, 20, 40, 60, 60].entries()) {
+      expect(waits[at]).toBeGreaterThanOrEqual(0.8 * longest);
+      expect(waits[at]).toBeLessThanOrEqual(longest);
+    }
+  });
+
+  test.each([
+    ["worker: crash, worker: expire", true],
+    ["worker: expire, worker: postpone, worker: interrupt, worker: expire", true],
+    ["worker: expire, worker: fail, worker: expire", false],
+    ["worker: expire, worker: stop expire", false],
+    ["worker: expire revive expire", false],
+    ["other: expire, other: expire, other: expire", false],
+    ["other: expire, worker: expire", false],
+    ["worker: expire, worker: expire, other: expire", false],
+  ])("after the deliveries %s, the message is delayed: %s", (deliveries, isDelayed) => {
+    expect(secondsAfter(new WorkerDriver(25), deliveries).at(-1) !== 0).toBe(isDelayed);
+  });
+
+  test("a retry policy replaces it", () => {
+    const driver = new WorkerDriver(25, { jobs: { retry: { ...RETRY, initialMs: 1, maxMs: 1 } } });
+    expect(secondsAfter(driver, killed(3))).toEqual([1, 1, 1]);
+  });
+
+  test("a job that is about to reach its retention period is neither delayed nor dead-lettered", () => {
+    const driver = new WorkerDriver(25, { retentionMs: 60_000 });
+    expect(secondsAfter(driver, killed(8))).toEqual(Array(8).fill(0));
+    expect(driver.depth()).toEqual([1, 0, 0]);
+  });
+
+  test("a job that is about to reach its time to live is not delayed", () => {
+    const driver = new WorkerDriver(25);
+    driver.run([{ op: "tombstone", queue: 1, leases: driver.lease(1) }]);
+    driver.send({ ttlMs: 100_000 });
+    expect(secondsAfter(driver, killed(3))).toEqual([0, 0, 0]);
+  });
+
+  test("a worker that was only frozen can renew its lease during the delay", () => {
+    const driver = new WorkerDriver(25);
+    secondsAfter(driver, killed(1));
+    driver.receive();
+    endDelivery(driver, "expire");
+    expect(driver.depth()).toEqual([0, 0, 1]);
+    endDelivery(driver, "revive");
+    expect(driver.depth()).toEqual([0, 1, 0]);
+  });
+
+  test("it does not apply at feature level 10", () => {
+    class Level10Driver extends WorkerDriver {
+      protected static override readonly level: number = 10;
+    }
+    expect(secondsAfter(new Level10Driver(25), killed(3))).toEqual([0, 0, 0]);
+  });
 });
 
 test("the lease of a stopping worker keeps its share of a limit until it expires", () => {

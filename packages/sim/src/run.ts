@@ -253,11 +253,19 @@ class Run {
     for (const workload of this.#workloads) workload.stopSending();
     this.#nemesis.healMajority(this.#plan.lastingMinority);
     for (const workload of this.#workloads) workload.drain();
-    const drained = this.#runUntil(() => this.#isDrained(), limitMs);
+    const drained =
+      this.#runUntil(() => this.#isDrained(), limitMs) ||
+      this.#runUntil(() => this.#isDrained(), this.#longestCrashDelayMs());
     if (!drained) this.#cluster.log(undefined, `not drained: ${this.#describePending()}`);
     this.#nemesis.healAll();
     if (drained) this.#shortage?.awaitRecovery();
     return this.#runUntil(() => this.#isSettled(), limitMs) && drained;
+  }
+
+  /** No worker can drain a message during its crash backoff, which lasts for up to a minute. */
+  #longestCrashDelayMs(): number {
+    const audits = [...this.#audits.audits.values()];
+    return Math.max(0, ...audits.map(({ auditor }) => auditor.rules.jobs.longestCrashDelayMs));
   }
 
   /**

@@ -311,6 +311,12 @@ export const STACK_BUGS: readonly StackBug[] = [
     replace: "return 0;",
     tuning: incident("poisonJob", 50, 3),
   }),
+  bug("killed-job-returns-at-once", "crash-backoff", {
+    file: "queue/src/apply/leases/retry.ts",
+    find: "?? crashDelayMs(core, page, position);",
+    replace: "?? 0;",
+    tuning: incident("poisonJob", 50, 4),
+  }),
   bug("stopping-worker-flags-no-lease", "interruptions", {
     file: "client/src/worker/stopping-leases.ts",
     find: "if (!message.isStarted) continue;",

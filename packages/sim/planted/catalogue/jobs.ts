@@ -126,7 +126,7 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/leases/retry.ts",
-        find: "retryAfter(core, page, position, delayMs ?? 0);",
+        find: "retryAfter(core, page, position, expiryDelayMs(core, page, position));",
         replace: "retryAfter(core, page, position, 0);",
       },
     ],

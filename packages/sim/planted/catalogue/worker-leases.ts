@@ -1,4 +1,4 @@
-/** Planted bugs in the claims of last attempts, in interruptions and in the grace after an outage. */
+/** Planted bugs in the claims of last attempts, interruptions, the crash backoff and the grace after an outage. */
 import type { Plan } from "../../src/plan.ts";
 import { withClaims } from "../../src/plans/seed-plan.ts";
 import type { PlantedBug } from "../bug.ts";
@@ -9,6 +9,10 @@ function withLastAttempts(plan: Plan): Plan {
   return withClaims(
     withJobLoad(plan, { hasDeadLetters: true, rates: { abandon: 3_000, extend: 10_000 } }),
   );
+}
+
+function withCrashes(plan: Plan): Plan {
+  return withClaims(withJobLoad(plan, { rates: { abandon: 6_000 } }));
 }
 
 function withOutage(plan: Plan): Plan {
@@ -75,6 +79,34 @@ export const WORKER_LEASE_BUGS: readonly PlantedBug[] = [
     caughtBy: ["counters", "job-state"],
     plan: withLastAttempts,
     seedsMax: 10,
+  },
+  {
+    name: "a-job-that-has-crashed-twice-returns-at-once",
+    promise: "a job whose workers are killed twice in a row waits before its next attempt",
+    patches: [
+      {
+        file: "queue/src/apply/leases/retry.ts",
+        find: "?? crashDelayMs(core, page, position);",
+        replace: "?? 0;",
+      },
+    ],
+    caughtBy: ["due-times", "counters"],
+    plan: withCrashes,
+    seedsMax: 5,
+  },
+  {
+    name: "the-crash-backoff-delays-other-consumers",
+    promise: "without a retry policy, a message returns at once if its consumer is not a worker",
+    patches: [
+      {
+        file: "queue/src/apply/leases/retry.ts",
+        find: "!hasCrashedTwice(page, position)",
+        replace: "page.receivesHere(position) < 2",
+      },
+    ],
+    caughtBy: ["counters", "job-state"],
+    plan: (plan) => withJobLoad(plan, { rates: { abandon: 6_000 } }),
+    seedsMax: 5,
   },
   {
     name: "a-lease-expires-during-its-grace",

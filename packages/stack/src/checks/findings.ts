@@ -11,6 +11,7 @@ export const PROMISES = {
   attempts: "a worker that can reconnect before its lease ends uses attempts only for failed runs",
   "last-attempts": "a worker's job runs out of attempts only if it was claimed for a free handler",
   "poison-jobs": "a job that kills its process dead-letters no job that had three attempts left",
+  "crash-backoff": "a job that gets its worker killed twice in a row waits before its next attempt",
   interruptions: "the first ten shutdowns that cut a job short use no attempt, and later ones do",
   "outlasting-jobs": "a job that outlasts a shutdown keeps its group and its share of a limit",
   "blocked-handlers": "a handler that blocks its process makes no job fail or run again",

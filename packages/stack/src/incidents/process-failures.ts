@@ -4,6 +4,8 @@ import { type Incident, type IncidentJob, IncidentQueue } from "./incident-queue
 
 /** Most of the time after a crash is spent waiting for leases to expire. */
 const SHORT_LEASE_MS = 4_000;
+/** The crash backoff after the second attempt, with the greatest jitter. It doubles with each further attempt. */
+const CRASH_DELAY_MS_MIN = 4_000;
 const NOT_STARTED = "were dead-lettered although no handler started their last attempt";
 
 /** A worker that has prefetched many short jobs is lost, once for each of their attempts. */
@@ -37,7 +39,9 @@ export async function poisonJob(incident: Incident): Promise<void> {
   const { plan, stack, random } = incident;
   const queue = await new IncidentQueue(incident, "images").create(SHORT_LEASE_MS);
   const runsExitHooks = random.chance(1, 3);
+  const startsMs: number[] = [];
   const onStart = (app: AppProcess): void => {
+    startsMs.push(stack.nowMs);
     app.after(plan.durationMs, () => {
       if (runsExitHooks) void app.exit();
       else app.kill();
@@ -53,6 +57,9 @@ export async function poisonJob(incident: Incident): Promise<void> {
   const what = "were dead-lettered together with a job that kills its process";
   queue.forbid("poison-jobs", what, (job) => job.isDead && job !== poison);
   queue.forbid("attempts", "ran too often", (job) => job.attempts.length > plan.attempts);
+  if (runsExitHooks) return;
+  const isEarly = (job: IncidentJob): boolean => job === poison && returnedEarly(job, startsMs);
+  queue.forbid("crash-backoff", `ran again too soon (at ${startsMs.join(", ")} ms)`, isEarly);
 }
 
 /** A handler blocks its process for longer than a lease, while that process also polls a second queue. */
@@ -74,6 +81,14 @@ export async function blockedProcess(incident: Incident): Promise<void> {
     queue.forbid("last-attempts", NOT_STARTED, (job) => diedUnstarted(job, plan.attempts));
     queue.requireUndisturbed("blocked-handlers");
   }
+}
+
+/** Whether a job, all of whose attempts were crashes, started again before its crash backoff could have ended. */
+function returnedEarly({ attempts }: IncidentJob, startsMs: readonly number[]): boolean {
+  return attempts.some((attempt, run) => {
+    const gapMs = (startsMs[run + 1] ?? Number.POSITIVE_INFINITY) - (startsMs[run] ?? 0);
+    return attempt >= 2 && gapMs < CRASH_DELAY_MS_MIN * 2 ** (attempt - 2);
+  });
 }
 
 function diedUnstarted({ isDead, attempts }: IncidentJob, lastAttempt: number): boolean {

@@ -30,6 +30,8 @@ export const TICK_OFFSET_MS = 1_500;
 export const START_MS: number = Date.UTC(2030, 0, 1) - 2 * ROUND_MS - TICK_OFFSET_MS;
 /** The number of rounds after which an empty sealed partition has been removed. */
 export const DRAIN_ROUNDS = 40;
+/** The number of rounds after which the shortest lease and the longest crash backoff that follows it have ended. */
+export const CRASH_BACKOFF_ROUNDS = 8;
 
 /** The choices for each kind of duration, in milliseconds. They are whole seconds, so that SQS can express them. */
 export const DURATIONS = {

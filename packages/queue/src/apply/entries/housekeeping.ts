@@ -21,7 +21,7 @@ import type { QueuePage, QueueState } from "../../state/queue.ts";
 import { ExpiryRecord } from "../../state/statistics/expiry-record.ts";
 import { countEvent } from "../../state/statistics/job-events.ts";
 import { MARK } from "../../state/units/units.ts";
-import { recordExpiry, requeue } from "../dead-letters/dead-letter.ts";
+import { recordExpiry } from "../dead-letters/dead-letter.ts";
 import { expireDeduplications } from "../dedup/fifo-deduplication.ts";
 import { expireHistories } from "../history/recording.ts";
 import { extendByGrace } from "../leases/lease-grace.ts";
@@ -101,8 +101,7 @@ function expireDeadline(core: Core, page: QueuePage, position: number): void {
   recordAttemptEnd(core, page, position, true);
   countEvent(page.queue, "leaseExpired");
   observeFailure(core, page, position, LEASE_EXPIRED);
-  if (page.queue.jobs === undefined && page.jobs === undefined) requeue(core, page, position);
-  else retryExpiredLease(core, page, position);
+  retryExpiredLease(core, page, position);
 }
 
 /**

@@ -1,4 +1,10 @@
-/** Decides when a message is delivered again after a failed attempt. */
+/**
+ * Decides when a message is delivered again after a failed attempt.
+ *
+ * A worker that is killed cannot ask for a retry delay. In a queue without a retry policy, the *crash backoff*
+ * therefore delays a job whose lease expires as its second or later consecutive crash (see worker-leases.ts). It never
+ * applies to other consumers, such as those of the SQS API, for which an expiry is an ordinary way to retry.
+ */
 
 import type { RetryPolicy } from "../../format/queues/job-attributes.ts";
 import type { Core } from "../../state/core.ts";
@@ -11,11 +17,27 @@ import {
   moveToDeadLetterQueue,
   requeue,
 } from "../dead-letters/dead-letter.ts";
-import { recordFailedAttempt } from "../messages/job-index.ts";
+import { expiresBy, recordFailedAttempt } from "../messages/job-index.ts";
 import { putDelayed } from "../messages/state-transitions.ts";
+import { hasCrashedTwice } from "./worker-leases.ts";
 
 /** The failure reason of an attempt whose lease has expired. */
 export const LEASE_EXPIRED = "lease expired";
+
+/**
+ * The delay is 5 s after the second attempt, so a job kills at most ten workers in five minutes however short its
+ * leases are. The maximum is low because healthy jobs wait too, for example after a deployment that crashed in a loop.
+ * The jitter separates the jobs that crashed together, which would otherwise return together and crash again.
+ */
+const CRASH_BACKOFF: RetryPolicy = {
+  initialMs: 2_500,
+  maxMs: 60_000,
+  factorPercent: 200,
+  jitterPercent: 20,
+};
+
+/** A job that expires within this time gets no crash backoff, which could take its last chance to run. */
+const EXPIRY_MARGIN_MS = 2 * CRASH_BACKOFF.maxMs;
 
 /** Returns the delay after the given attempt, from 1. `seed` selects the jitter. */
 export function backoffMs(policy: RetryPolicy, attempt: number, seed: number): number {
@@ -36,13 +58,35 @@ export function policyDelayMs(page: QueuePage, position: number): number | undef
   return policy && backoffMs(policy, page.receivesHere(position), page.firstSequence + position);
 }
 
-/** Handles a detached message whose lease has expired, in a queue that uses job control. */
+/** Returns the delay that follows the expiry of a message's lease. Its crash, if any, must have been recorded. */
+export function expiryDelayMs(core: Core, page: QueuePage, position: number): number {
+  return policyDelayMs(page, position) ?? crashDelayMs(core, page, position);
+}
+
+function crashDelayMs(core: Core, page: QueuePage, position: number): number {
+  if (!core.rules.backsOffCrashes || !hasCrashedTwice(page, position)) return 0;
+  const soon = core.now + EXPIRY_MARGIN_MS;
+  if (expiresBy(page, position, soon) || outlivesRetention(core, page, position, soon)) return 0;
+  return backoffMs(CRASH_BACKOFF, page.receivesHere(position), page.firstSequence + position);
+}
+
+/** Handles a detached message whose lease has expired. */
 export function retryExpiredLease(core: Core, page: QueuePage, position: number): void {
-  const delayMs = policyDelayMs(page, position);
-  if (delayMs !== undefined || page.job(position) !== undefined || page.queue.history !== undefined)
+  if (listsExpiredLeases(page, position))
     recordFailedAttempt(core, { page, position }, LEASE_EXPIRED);
-  const isDelayed = retryAfter(core, page, position, delayMs ?? 0);
+  const isDelayed = retryAfter(core, page, position, expiryDelayMs(core, page, position));
   if (isDelayed && core.rules.renewsDuringBackoff) page.setFlag(position, FLAG_BACKOFF);
+}
+
+/** Whether an expired lease is added to the message's failed attempts, which a plain message does not keep. */
+function listsExpiredLeases(page: QueuePage, position: number): boolean {
+  const { jobs, attributes, history } = page.queue;
+  if (jobs === undefined && page.jobs === undefined) return false;
+  return (
+    attributes.jobs?.retry !== undefined ||
+    page.job(position) !== undefined ||
+    history !== undefined
+  );
 }
 
 /** Makes a detached message available after a delay, if it has a further attempt. Returns whether it is delayed. */

@@ -34,7 +34,7 @@ import { deleteMessage, detach, putDelayed, putLeased } from "../messages/state-
 import { hasToken } from "../receives/granting.ts";
 import { storeResult } from "../results/results.ts";
 import { graceEndOf } from "./lease-grace.ts";
-import { policyDelayMs } from "./retry.ts";
+import { expiryDelayMs } from "./retry.ts";
 import { claimLease, observeFailure, recordAttemptEnd, uncountCrash } from "./worker-leases.ts";
 
 type SettleKind = "tombstone" | "extend" | "release" | "undelivered" | "fail";
@@ -179,10 +179,10 @@ function isBackingOff(page: QueuePage, position: number): boolean {
   return (page.flags(position) & FLAG_BACKOFF) !== 0;
 }
 
-/** A backoff has overwritten the deadline of the lease. If the policy has changed since, the result is an estimate. */
+/** A backoff has overwritten the deadline of the lease. If the delay has changed since, the result is an estimate. */
 function deadlineOf(core: Core, page: QueuePage, position: number): number {
   if (!isBackingOff(page, position)) return page.visibleAt(position);
-  return Math.min(core.now, page.visibleAt(position) - (policyDelayMs(page, position) ?? 0));
+  return Math.min(core.now, page.visibleAt(position) - expiryDelayMs(core, page, position));
 }
 
 function extend(

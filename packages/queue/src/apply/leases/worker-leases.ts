@@ -4,7 +4,7 @@
  * A last attempt is *unclaimed* until its worker announces that it is about to start the job. If it expires before
  * that, no handler has run, and the receive is undone. A *crash* is a counted attempt of a worker that ended by expiry
  * or with a flagged release. A last attempt that follows two crashes is a *suspect*. Workers run a suspect beside no
- * other job that has crashed twice.
+ * other job that has crashed twice. From feature level 11, such a job also waits after an expiry: see retry.ts.
  *
  * From feature level 10, an *interruption* is the end of a delivery that a shutdown has cut short: the worker releases
  * the job as interrupted, or the lease expires after the worker has flagged it as stopping. The first ten interruptions
@@ -69,7 +69,7 @@ export function lastAttemptOf(core: Core, page: QueuePage, position: number): nu
   return hasCrashedTwice(page, position) ? LAST_ATTEMPT.suspect : LAST_ATTEMPT.yes;
 }
 
-/** Whether a message has been granted to a worker, and its previous two attempts were crashes. */
+/** Whether a message was last granted to a worker, and the last two of its attempts that have ended were crashes. */
 export function hasCrashedTwice(page: QueuePage, position: number): boolean {
   return isWorkerLease(page, position) && crashesOf(page, position) >= SUSPECT_CRASHES_MIN;
 }

@@ -74,8 +74,13 @@ export function updateExpiryTimer({ expiries }: QueueJobs, { jobs }: QueuePage):
 
 /** Whether the message's time to live has ended. */
 export function hasExpired(core: Core, page: QueuePage, position: number): boolean {
+  return expiresBy(page, position, core.now);
+}
+
+/** Whether the message has a time to live that ends by the cluster time `time`. */
+export function expiresBy(page: QueuePage, position: number, time: number): boolean {
   const expiresAt = page.jobs?.expiresAt(position) ?? 0;
-  return expiresAt > 0 && expiresAt <= core.now;
+  return expiresAt > 0 && expiresAt <= time;
 }
 
 /** Whether the current lease of the message has been cancelled: see cancelled-lease.ts. */

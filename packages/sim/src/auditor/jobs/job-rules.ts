@@ -10,12 +10,15 @@ import { PLAIN_JOB } from "./job-model.ts";
 import { receivableAt, wakeGroups } from "./limits.ts";
 
 const ATTEMPTS_MAX = 10;
+const CRASH_BACKOFF = { initialMs: 2_500, maxMs: 60_000, factorPercent: 200, jitterPercent: 20 };
+const CRASH_EXPIRY_MARGIN_MS = 120_000;
 const UNKNOWN: MessageStatus = { status: "unknown", value: "", progress: "", failure: "" };
 
 /** The general rules on which those of job control build. */
 export interface JobRulesDeps {
   readonly queues: ReadonlyMap<number, Queue>;
   readonly touched: Set<Queue>;
+  readonly backsOffCrashes: boolean;
   hold(message: Message, state: "delayed", untilMs: number): void;
   requeue(message: Message, at: Moment): void;
   remove(
@@ -31,6 +34,8 @@ export interface JobRulesDeps {
 
 /** Applies the rules of job control to single messages. */
 export class JobRules {
+  /** The longest delay that the crash backoff has given a message. */
+  longestCrashDelayMs = 0;
   readonly #rules: JobRulesDeps;
 
   constructor(rules: JobRulesDeps) {
@@ -75,8 +80,20 @@ export class JobRules {
       message.queue.attributes.jobs.historyMs > 0
     )
       recordFailedAttempt(message, "lease expired");
-    this.retryAfter(message, delayMs ?? 0, at);
+    this.retryAfter(message, delayMs ?? this.#crashDelayMs(message, at), at);
     message.isBackingOff = message.state === "delayed";
+  }
+
+  /** Returns the delay of a job whose worker's lease has expired, in a queue without a retry policy. */
+  #crashDelayMs(message: Message, at: Moment): number {
+    const { grant, crashes, expiresAt } = message;
+    if (!this.#rules.backsOffCrashes || grant?.worker === undefined || crashes.length < 2) return 0;
+    const soon = at.now + CRASH_EXPIRY_MARGIN_MS;
+    if (expiresAt > 0 && expiresAt <= soon) return 0;
+    if (outlivesRetention(this.#rules, message, soon)) return 0;
+    const ms = backoffMs(CRASH_BACKOFF, message.count - message.countOnArrival, message.sequence);
+    this.longestCrashDelayMs = Math.max(this.longestCrashDelayMs, ms);
+    return ms;
   }
 
   /** Makes a message whose lease has ended available after a delay, unless it has no further attempt. */

@@ -80,6 +80,7 @@ export const SCENARIO_GENERATORS = {
       // What a worker prefetches counts against a rate, and depends on how the responses divide the messages.
       return [
         setAttributes(name, { limit: null, groupLimit: null }),
+        ...(choices.random.chance(1, 3) ? [loseWorker(name), endRound()] : []),
         loseWorker(name),
         work(name, next),
         readAllQueues(),
