@@ -4,7 +4,7 @@
  *
  * Requests run on libuv's thread pool. Requests on files opened as `urgent` (the write-ahead log) start immediately.
  * All others share a subset of the threads, so a WAL fsync never waits for a thread, however much is being read,
- * checkpointed or preallocated.
+ * checkpointed or preallocated. Bursts of short reads bypass the pool: see read-batcher.ts.
  */
 import fs from "node:fs";
 import path from "node:path";
@@ -23,6 +23,7 @@ import {
 import { SpareDescriptors } from "./descriptors.ts";
 import { syncFolder } from "./folder-sync.ts";
 import { FreeSpace } from "./free-space.ts";
+import { BATCHED_READ_BYTES_MAX, ReadBatcher } from "./read-batcher.ts";
 import { threadPoolSize } from "./thread-pool.ts";
 
 /**
@@ -56,6 +57,7 @@ export class NodeDisk implements Disk {
   readonly #semaphore: Semaphore;
   /** Fills take long, so they leave one of the background slots to other requests. */
   readonly #fills: Semaphore;
+  readonly #batcher = new ReadBatcher();
   readonly #freeSpace: FreeSpace;
   readonly #spare: SpareDescriptors;
   readonly #onLogSync: (ms: number) => void;
@@ -174,14 +176,27 @@ export class NodeDisk implements Disk {
   read(handle: FileHandle, position: number, length: number, done: DiskDone<Uint8Array>): void {
     const file = this.#openFile(handle);
     assert(position >= 0 && length >= 0, "the read position and length must not be negative");
-    this.#onFile(file, done, (complete) => {
+    const { fd } = file;
+    const run = (complete: DiskDone<Uint8Array>): void => {
       const recycled = this.#recycled;
       this.#recycled = undefined;
       const into =
         recycled?.length === length
           ? recycled
           : new Uint8Array(Buffer.allocUnsafeSlow(length).buffer);
-      readAll(file.fd, { position, into, filled: 0 }, complete);
+      readAll(fd, { position, into, filled: 0 }, complete);
+    };
+    if (length > BATCHED_READ_BYTES_MAX || file.options.urgent === true) {
+      this.#onFile(file, done, run);
+      return;
+    }
+    const finished = this.#track(file, done);
+    this.#batcher.add({
+      fd,
+      position,
+      length,
+      done: (value) => finished({ ok: true, value }),
+      usePool: () => this.#background(finished, run),
     });
   }
 
