@@ -8,6 +8,7 @@ import {
   bodyRecordsOf,
   countBodies,
   extractMessages,
+  hasUnorderedSend,
   isIntactBodyRecord,
 } from "@kqueuey/queue";
 import type { BodyFraming } from "@kqueuey/storage";
@@ -20,6 +21,7 @@ export const BODY_FRAMING: BodyFraming = {
   statedCrc: bodyRecordCrc,
   records: bodyRecordsOf,
   countBodies,
+  mayScatter: hasUnorderedSend,
   rowBytes: BATCH_ROW_BYTES,
   batchOffset: batchRecordOffset,
   rowCount: batchRowCount,

@@ -43,6 +43,11 @@ export interface BodyFraming {
   records(entry: Uint8Array): readonly number[] | undefined;
   /** Counts the bodies in an intact entry. Returns undefined if it may hold other contents, such as a job's result. */
   countBodies(entry: Uint8Array): number | undefined;
+  /**
+   * Whether an entry's bodies are likely to be delivered out of the order of the log. The answer affects only the cost of
+   * reads. The entry may be malformed.
+   */
+  mayScatter(entry: Uint8Array): boolean;
   /** Length of a row. */
   readonly rowBytes: number;
   /** Returns the offset of the batch record if a row starts at `at`, and undefined if a record starts there. */

@@ -8,6 +8,7 @@ import { BodyFixture, body } from "../testing/body-fixture.ts";
 import { TOY_FRAMING, toyBodies } from "../testing/toy-machine.ts";
 import { BodyReader } from "./body-reader.ts";
 import { EntryCache } from "./entry-cache.ts";
+import { EntrySlices } from "./entry-slices.ts";
 import { RANGE_BYTES_MAX } from "./range-cache.ts";
 import { bodySegmentRef } from "./segment-ledger.ts";
 
@@ -23,6 +24,7 @@ class Harness {
   onRepair: (entry: LogIndex) => void = () => undefined;
   readonly heldRecord = new Map<number, Uint8Array>();
   readonly reader = new BodyReader({
+    slices: new EntrySlices({ framing: TOY_FRAMING, crc32, map: this.fixture.map }),
     map: this.fixture.map,
     cache: this.cache,
     source: this.fixture.source,
@@ -160,7 +162,7 @@ describe("reading bodies from disk", () => {
       if (segment === 1) expect(length).toBeLessThanOrEqual(RANGE_BYTES_MAX);
   });
 
-  test("scattered bodies are read eight at a time, regardless of their number and size", () => {
+  test("large scattered bodies are read eight at a time", () => {
     const harness = new Harness();
     const refs = Array.from({ length: 20 }, (_, at) =>
       harness.fixture.add(1, at * 1_500 * KIB, [body(at, 1_200 * KIB)]),

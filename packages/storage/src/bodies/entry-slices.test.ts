@@ -1,6 +1,6 @@
 /** Tests reading bodies in slices: how much is read, corruption, compacted blocks and the bounds on memory. */
 import { crc32 } from "node:zlib";
-import { logIndex, must } from "@kqueuey/base";
+import { logIndex, must, term } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { type BodyRef, LOST_BODY } from "../api/store-types.ts";
 import { BodyFixture, body } from "../testing/body-fixture.ts";
@@ -8,9 +8,9 @@ import { encodeToyEntry, TOY_FRAMING, toyBodies } from "../testing/toy-machine.t
 import { encodeBlock, type OffsetRecord } from "./body-block.ts";
 import { BodyReader } from "./body-reader.ts";
 import { EntryCache } from "./entry-cache.ts";
-import type { EntryLocation } from "./entry-map.ts";
+import { type EntryLocation, EntryMap } from "./entry-map.ts";
 import { EntrySlices, SLICE_BUDGET_BYTES, SliceMemory } from "./entry-slices.ts";
-import { CachedRange, verifyRead } from "./range-cache.ts";
+import { CachedRange } from "./range-cache.ts";
 import { bodySegmentRef } from "./segment-ledger.ts";
 
 const KIB = 1024;
@@ -28,8 +28,10 @@ function isSame(a: Uint8Array | undefined, b: Uint8Array): boolean {
 class Backlog {
   readonly fixture = new BodyFixture(crc32);
   readonly repaired: number[] = [];
+  readonly slices = new EntrySlices({ ...DEPS, map: this.fixture.map });
   readonly reader = new BodyReader({
     ...DEPS,
+    slices: this.slices,
     map: this.fixture.map,
     cache: new EntryCache(0),
     source: this.fixture.source,
@@ -46,6 +48,26 @@ class Backlog {
 
   constructor(contents: (entry: number) => Parameters<BodyFixture["add"]>[2]) {
     this.#refs = Array.from({ length: 20 }, (_, at) => this.fixture.add(1 + at, 100, contents(at)));
+  }
+
+  /** Shows every entry to the slices, as its append does. */
+  append(): this {
+    for (const [index, data] of this.fixture.data) {
+      const entry = { index: logIndex(index), term: term(1), kind: "commands", data } as const;
+      expect(this.slices.checksumOf(entry)).toBe(crc32(data));
+    }
+    return this;
+  }
+
+  /** Returns the body at this position of every entry. */
+  round(at: number): BodyRef[] {
+    return this.#refs.map((refs) => must(refs[at], "a body"));
+  }
+
+  /** Reads all bodies in the order of the log, and returns the lengths of the disk reads. */
+  readInOrder(): number[] {
+    for (const ref of this.#refs.flat()) this.expectRead([ref]);
+    return this.takeReads();
   }
 
   /** Returns a body of the first entry. */
@@ -81,33 +103,71 @@ class Backlog {
 
 /** Returns a backlog of entries with 100 bodies of 1 KB, whose slice checksums are known. */
 function knownBacklog(): Backlog {
-  const backlog = new Backlog((entry) => bodies(100, 1_000, entry));
-  backlog.rotate(0, 2);
-  return backlog;
+  return new Backlog((entry) => bodies(100, 1_000, entry)).append();
+}
+
+function sum(lengths: readonly number[]): number {
+  return lengths.reduce((a, b) => a + b, 0);
 }
 
 describe("reading entries in slices", () => {
-  test("rotating over large entries reads each twice whole, and then once in a few growing reads", () => {
+  test("the first round over appended entries reads one slice of each", () => {
+    expect(knownBacklog().rotate(0, 1)).toEqual(Array.from({ length: 20 }, () => 4 * KIB));
+  });
+
+  test("rotating over appended entries reads each about once, in a few growing reads", () => {
+    const reads = knownBacklog().rotate(0, 100);
+    expect(reads.length).toBeLessThanOrEqual(20 * 6);
+    expect(sum(reads)).toBeLessThan(1.25 * 20 * 100_000);
+  });
+
+  test("after a restart, only the first round reads whole entries", () => {
     const backlog = new Backlog((entry) => bodies(100, 1_000, entry));
-    const whole = backlog.rotate(0, 2);
-    expect(whole).toHaveLength(40);
-    const sliced = backlog.rotate(2, 100);
-    expect(sliced.length).toBeLessThanOrEqual(20 * 5);
-    const sum = (lengths: number[]): number => lengths.reduce((a, b) => a + b, 0);
-    expect(sum(sliced)).toBeLessThan(0.6 * sum(whole));
+    expect(backlog.rotate(0, 1)).toHaveLength(20);
+    expect(sum(backlog.rotate(1, 2))).toBeLessThanOrEqual(20 * 4 * KIB);
+  });
+
+  test("entries that are delivered in the order of the log are soon read whole", () => {
+    const reads = knownBacklog().readInOrder();
+    expect(reads.slice(-16).filter((length) => length < 100_000)).toEqual([]);
+    expect(reads.length).toBeLessThan(40);
+  });
+
+  test("a request starts the reads of all its slices at once", () => {
+    const backlog = knownBacklog();
+    backlog.reader.read(backlog.round(0), () => undefined);
+    expect(backlog.takeReads()).toHaveLength(20);
+  });
+
+  test("small entries that are visited in rotation get no read-ahead", () => {
+    const backlog = new Backlog(() => []);
+    const refs = Array.from({ length: 600 }, (_, at) =>
+      backlog.fixture.add(30, at * 1_100, [body(at, 1_000)]),
+    ).flat();
+    for (let first = 0; first < 600; first += 200)
+      backlog.expectRead(refs.slice(first, first + 200).filter((_, at) => at % 40 === 0));
+    expect(sum(backlog.takeReads())).toBeLessThan(15 * 1_100);
   });
 
   test("a body that is longer than the first read takes one more", () => {
     const backlog = new Backlog((entry) => bodies(4, 70_000, entry));
-    backlog.rotate(0, 2);
+    backlog.rotate(0, 1);
     backlog.expectRead([backlog.ref(2)]);
-    expect(backlog.takeReads()).toEqual([8 * KIB, 72 * KIB]);
+    expect(backlog.takeReads()).toEqual([16 * KIB, 80 * KIB]);
   });
 
-  test("slices that are up to 48 KiB apart are read together", () => {
+  test("slices that are up to 4 KiB apart are read together", () => {
     const backlog = knownBacklog();
-    backlog.expectRead([backlog.ref(2), backlog.ref(40), backlog.ref(99)]);
+    backlog.expectRead([backlog.ref(2), backlog.ref(9), backlog.ref(40)]);
     expect(backlog.takeReads()).toHaveLength(2);
+  });
+
+  test("an entry that is corrupt at its first read gets no checksums", () => {
+    const backlog = new Backlog((entry) => bodies(100, 1_000, entry));
+    const ref = backlog.ref(50);
+    backlog.fixture.write(1, 100 + ref.offset, backlog.fixture.record(backlog.ref(70)));
+    backlog.read(backlog.round(0));
+    expect(backlog.slices.find(ref, must(backlog.fixture.map.locate(1), "it"), [])).toBeUndefined();
   });
 
   test("rows of a batch record are read from slices, singly and together", () => {
@@ -139,13 +199,14 @@ describe("reading entries in slices", () => {
     expect(backlog.read([ref])).toEqual([LOST_BODY]);
   });
 
-  test("slices count as cached bytes until the node stops leading", () => {
+  test("a node that stops leading frees the cached slices and keeps their checksums", () => {
     const backlog = knownBacklog();
     const before = backlog.reader.cacheBytes;
-    backlog.rotate(2, 3);
-    expect(backlog.reader.cacheBytes).toBeGreaterThan(before + 4 * 8 * KIB);
-    backlog.reader.dropSlices();
-    expect(backlog.reader.cacheBytes).toBeLessThan(before);
+    backlog.rotate(0, 1);
+    expect(backlog.reader.cacheBytes).toBeGreaterThan(before + 20 * 4 * KIB);
+    backlog.slices.dropWindows();
+    expect(backlog.reader.cacheBytes).toBe(before);
+    expect(sum(backlog.rotate(1, 2))).toBe(20 * 4 * KIB);
   });
 
   test("a request for one body from each of many large entries does not keep all of them in memory", () => {
@@ -161,20 +222,33 @@ describe("reading entries in slices", () => {
   });
 });
 
-/** The bytes of an entry or block, which `EntrySlices` has seen whole twice. */
+/** The slices of a group, with its entry map. */
+class Group {
+  readonly map = new EntryMap(0);
+  readonly slices: EntrySlices;
+
+  constructor(memory?: SliceMemory) {
+    this.slices = new EntrySlices({ ...DEPS, map: this.map }, memory);
+  }
+}
+
+/** The bytes of an entry or block with 100 live bodies, which `EntrySlices` has verified whole. */
 class Stored {
   readonly location: EntryLocation;
+  /** The number of disk reads that `find` has needed. */
+  reads = 0;
   readonly #bytes: Uint8Array;
   readonly #slices: EntrySlices;
   readonly #entry: number;
 
-  constructor(slices: EntrySlices, entry: number, segment: number, bytes: Uint8Array) {
+  constructor({ slices, map }: Group, entry: number, segment: number, bytes: Uint8Array) {
     this.location = { segment, position: 0, length: bytes.length, kind: 0, crc: crc32(bytes) };
     this.#bytes = bytes;
     this.#slices = slices;
     this.#entry = entry;
-    for (let reads = 0; reads < 2; reads++)
-      slices.note(logIndex(entry), this.location, verifyRead(DEPS, this.location, bytes));
+    map.setLocation(entry, this.location);
+    map.addBodies(entry, 100);
+    slices.verify(logIndex(entry), this.location, bytes);
   }
 
   /** Returns the record, or undefined if the whole entry must be read. */
@@ -184,6 +258,7 @@ class Stored {
       const ref = { entry: logIndex(this.#entry), offset, count };
       const found = this.#slices.find(ref, this.location, ranges);
       if (found?.kind !== "missing") return found?.kind === "record" ? found.record : undefined;
+      this.reads += 1;
       ranges.push(
         new CachedRange(found.segment, found.start, this.#bytes.slice(found.start, found.end)),
       );
@@ -204,17 +279,8 @@ function copied(contents: readonly Uint8Array[], offset: number): OffsetRecord[]
   });
 }
 
-function blockOf(
-  records: readonly OffsetRecord[],
-  slices = new EntrySlices(DEPS),
-  index = 1,
-): Stored {
-  return new Stored(
-    slices,
-    1,
-    bodySegmentRef(1),
-    Buffer.concat(encodeBlock(index, records, crc32)),
-  );
+function blockOf(records: readonly OffsetRecord[], group = new Group(), index = 1): Stored {
+  return new Stored(group, 1, bodySegmentRef(1), Buffer.concat(encodeBlock(index, records, crc32)));
 }
 
 describe("slices of compacted blocks", () => {
@@ -245,57 +311,60 @@ describe("slices of compacted blocks", () => {
   );
 
   test("the block of another entry is not used", () => {
-    expect(blockOf(records, new EntrySlices(DEPS), 2).find(4)).toBeUndefined();
+    expect(blockOf(records, new Group(), 2).find(4)).toBeUndefined();
   });
 
   test("the slices of an entry are not used for the block that has replaced it", () => {
-    const slices = new EntrySlices(DEPS);
-    const before = blockOf(records, slices);
+    const group = new Group();
+    const before = blockOf(records, group);
     expect(before.find(4)).toBeDefined();
     const moved = { ...before.location, crc: 1 };
-    expect(slices.find({ entry: logIndex(1), offset: 4 }, moved, [])).toBeUndefined();
+    expect(group.slices.find({ entry: logIndex(1), offset: 4 }, moved, [])).toBeUndefined();
   });
 });
 
 describe("the memory of slices", () => {
+  const data = encodeToyEntry({ kills: [], bodies: bodies(9, 1_000) }, crc32);
+  const store = (group: Group, count: number): Stored[] =>
+    Array.from({ length: count }, (_, at) => new Stored(group, 1 + at, 1, data));
+
   test("a body takes only its own slices from a read that was merged with those of other bodies", () => {
-    const slices = new EntrySlices(DEPS);
-    const data = encodeToyEntry({ kills: [], bodies: bodies(100, 1_000) }, crc32);
-    const { location } = new Stored(slices, 1, 1, data);
+    const group = new Group();
+    const { slices } = group;
+    const { location } = new Stored(group, 1, 1, data);
     const before = slices.bytes;
     const merged = [new CachedRange(location.segment, 0, data)];
     expect(slices.find({ entry: logIndex(1), offset: 4 }, location, merged)?.kind).toBe("record");
-    expect(slices.bytes - before).toBeLessThan(9 * KIB);
+    expect(slices.bytes - before).toBeLessThan(5 * KIB);
   });
 
-  test("cached slices and checksums stay within their budgets, and the oldest are evicted", () => {
-    const slices = new EntrySlices(DEPS);
-    const data = encodeToyEntry({ kills: [], bodies: bodies(3, 3_000) }, crc32);
-    const first = new Stored(slices, 1, 1, data);
-    for (let entry = 2; entry < 8_500; entry++) {
-      const stored = new Stored(slices, entry, 1, data);
-      if (entry > 6_000) must(stored.find(4), "a record");
+  test("the checksums of entries without live bodies are freed while new entries arrive", () => {
+    const group = new Group();
+    for (let entry = 1; entry <= 200; entry++) {
+      must(new Stored(group, entry, 1, data).find(4), "a record");
+      group.map.releaseBodies(entry, 100);
     }
-    const { windows, entries } = SLICE_BUDGET_BYTES;
-    expect(slices.bytes).toBeGreaterThan(windows);
-    expect(slices.bytes).toBeLessThanOrEqual(windows + entries);
-    expect(first.find(4)).toBeUndefined();
-    slices.clear();
-    expect(slices.bytes).toBe(0);
+    expect(group.slices.bytes).toBeLessThan(10 * KIB);
   });
 
-  test("the groups of a node share one budget, although their entries have the same indexes", () => {
+  test("a closed group keeps nothing", () => {
+    const group = new Group();
+    store(group, 2);
+    group.slices.close();
+    store(group, 2);
+    expect(group.slices.bytes).toBe(0);
+  });
+
+  test("the groups of a node share one budget, and a rotation that exceeds it is still cached in part", () => {
     const memory = new SliceMemory();
-    const groups = [new EntrySlices(DEPS, memory), new EntrySlices(DEPS, memory)];
-    const data = encodeToyEntry({ kills: [], bodies: bodies(3, 3_000) }, crc32);
-    for (const slices of groups)
-      for (let entry = 1; entry < 2_000; entry++)
-        must(new Stored(slices, entry, 1, data).find(4), "a record");
-    const [first = 0, second = 0] = groups.map(({ bytes }) => bytes);
-    const { windows, entries } = SLICE_BUDGET_BYTES;
-    expect(first + second).toBeLessThanOrEqual(windows + entries);
-    expect(second).toBeGreaterThan(windows);
-    groups[0]?.clear();
-    expect(groups.map(({ bytes }) => bytes)).toEqual([0, second]);
+    const groups = [new Group(memory), new Group(memory)];
+    const stored = groups.flatMap((group) => store(group, 2_500));
+    const checksumBytes = sum(groups.map(({ slices }) => slices.bytes));
+    for (const each of [...stored, ...stored]) must(each.find(4), "a record");
+    const [first = 0, second = 0] = groups.map(({ slices }) => slices.bytes);
+    expect(first + second - checksumBytes).toBeLessThanOrEqual(SLICE_BUDGET_BYTES.windows);
+    expect(stored.filter(({ reads }) => reads === 1).length).toBeGreaterThan(3_500);
+    groups[0]?.slices.close();
+    expect(groups.map(({ slices }) => slices.bytes)).toEqual([0, second]);
   });
 });

@@ -5,7 +5,7 @@
 import { crc32 } from "node:zlib";
 import { expect, test } from "vitest";
 import { TOY_FRAMING } from "../testing/toy-machine.ts";
-import { CachedRange, RangeCache } from "./range-cache.ts";
+import { CachedRange, RangeCache, verifyRead } from "./range-cache.ts";
 
 const MIB = 1024 * 1024;
 
@@ -86,8 +86,9 @@ test("an entry is checksummed once, however many of its records are read", () =>
   };
   const cachedRange = new CachedRange(1, 100, bytes);
   const deps = { framing: TOY_FRAMING, crc32: counting };
-  const read = cachedRange.take(location, deps);
+  const verify = (bytes: Uint8Array) => verifyRead(deps, location, bytes);
+  const read = cachedRange.take(location, verify);
   expect(read).toMatchObject({ bytes: bytes.subarray(10, 30), isIntact: true, corrupt: new Set() });
-  expect(cachedRange.take(location, deps)).toBe(read);
+  expect(cachedRange.take(location, verify)).toBe(read);
   expect(sums).toBe(1);
 });

@@ -1,5 +1,5 @@
 /**
- * Caches a few MiB of recently read segment ranges. Queues are consumed in log order, so the next read usually
+ * Caches a few MiB of recently read segment ranges. Most queues are consumed in log order, so the next read usually
  * follows the previous one. Cached bytes change on disk only through repair, which clears the whole cache. Segment
  * numbers are never reused, so nothing else can make a range stale.
  */
@@ -15,7 +15,7 @@ export class CachedRange {
   readonly start: number;
   readonly bytes: Uint8Array;
   /** Verification results, by entry position. */
-  readonly #checked = new Map<number, VerifiedRead>();
+  #checked: Map<number, VerifiedRead> | undefined;
 
   constructor(segment: SegmentRef, start: number, bytes: Uint8Array) {
     this.segment = segment;
@@ -28,17 +28,13 @@ export class CachedRange {
     return this.segment === segment && inside;
   }
 
-  overlaps({ segment, position, length }: EntryLocation): boolean {
-    const end = this.start + this.bytes.length;
-    return this.segment === segment && position < end && position + length > this.start;
-  }
-
   /** Returns the verified data at a location that the range covers. Each entry is checksummed only once. */
-  take(location: EntryLocation, deps: VerifyDeps): VerifiedRead {
+  take(location: EntryLocation, verify: (bytes: Uint8Array) => VerifiedRead): VerifiedRead {
+    this.#checked ??= new Map();
     const known = this.#checked.get(location.position);
     if (known !== undefined) return known;
     const from = location.position - this.start;
-    const read = verifyRead(deps, location, this.bytes.subarray(from, from + location.length));
+    const read = verify(this.bytes.subarray(from, from + location.length));
     this.#checked.set(location.position, read);
     return read;
   }
@@ -51,10 +47,11 @@ export function verifyRead(
   deps: VerifyDeps,
   location: EntryLocation,
   bytes: Uint8Array,
+  actualCrc: number = deps.crc32(bytes),
 ): VerifiedRead {
   const decoded = isBodySegment(location.segment) ? decodeBlockTable(bytes, deps.crc32) : undefined;
   const table = decoded instanceof BlockTable ? decoded : undefined;
-  if (deps.crc32(bytes) === location.crc) return intactRead(bytes, table);
+  if (actualCrc === location.crc) return intactRead(bytes, table);
   const corrupt = findCorruptRecords(deps, location, bytes);
   return { bytes, isIntact: false, corrupt, table, verifiedBatches: new Set() };
 }

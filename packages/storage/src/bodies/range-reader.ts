@@ -39,18 +39,18 @@ export class RangeReader {
     );
   }
 
-  /** Slices have their own cache. In the range cache, they would evict the read-ahead of other queues. */
-  read(range: SegmentBytes, isSlice: boolean, done: StoreDone<CachedRange | undefined>): void {
+  /** Only a read that `isShared` is cached, and can be awaited by other requests. */
+  read(range: SegmentBytes, isShared: boolean, done: StoreDone<CachedRange | undefined>): void {
     const pending = { range, waiters: [done] };
     const invalidations = this.#invalidations;
-    if (this.#latest.push(pending) > SEARCHED_MAX) this.#latest.shift();
+    if (isShared && this.#latest.push(pending) > SEARCHED_MAX) this.#latest.shift();
     this.#source.read(range, (result) => {
-      this.#latest = this.#latest.filter((other) => other !== pending);
+      if (isShared) this.#latest = this.#latest.filter((other) => other !== pending);
       const isValid = result.ok && invalidations === this.#invalidations;
       const value = isValid
         ? new CachedRange(range.segment, range.position, result.value)
         : undefined;
-      if (value !== undefined && !isSlice) this.#cache.add(value);
+      if (value !== undefined && isShared) this.#cache.add(value);
       for (const waiter of pending.waiters) waiter(result.ok ? { ok: true, value } : result);
     });
   }

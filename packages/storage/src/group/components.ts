@@ -6,7 +6,7 @@ import { BodyReader } from "../bodies/body-reader.ts";
 import { Compactor } from "../bodies/compactor.ts";
 import type { EntryCache } from "../bodies/entry-cache.ts";
 import type { EntryMap } from "../bodies/entry-map.ts";
-import type { SliceMemory } from "../bodies/entry-slices.ts";
+import { EntrySlices, type SliceMemory } from "../bodies/entry-slices.ts";
 import { bodySegmentRef, type SegmentRef } from "../bodies/segment-ledger.ts";
 import type { SegmentSource } from "../bodies/segment-source.ts";
 import { Checkpointer, type CheckpointerDeps } from "../checkpoint/checkpointer.ts";
@@ -29,6 +29,7 @@ export interface Components {
   readonly map: EntryMap;
   readonly source: SegmentSource;
   readonly reader: BodyReader;
+  readonly slices: EntrySlices;
   readonly tail: LogTail;
   readonly checkpointer: Checkpointer;
   readonly repairer: BodyRepairer;
@@ -80,9 +81,14 @@ export function createComponents(
     groupDeps.rewriting?.(corruption);
     store.checkpointCorrupt();
   };
-  const reader: BodyReader = new BodyReader({ repairer, sliceMemory, ...deps });
+  const slices = new EntrySlices(deps, sliceMemory);
+  const reader: BodyReader = new BodyReader({ repairer, slices, ...deps });
   groupDeps.peers?.serveFrom(createRepairSource(deps));
-  const tail = new LogTail({ wal, group, failed, repairer: repairer.entries, ...deps }, log);
+  const checksumOf = slices.checksumOf.bind(slices);
+  const tail = new LogTail(
+    { wal, group, failed, checksumOf, repairer: repairer.entries, ...deps },
+    log,
+  );
   const checkpointerDeps: CheckpointerDeps = {
     disk,
     crc32,
@@ -97,7 +103,7 @@ export function createComponents(
     failed,
   };
   const checkpointer = new Checkpointer(checkpointerDeps);
-  return { generation, map, source, reader, tail, checkpointer, repairer };
+  return { generation, map, source, reader, slices, tail, checkpointer, repairer };
 }
 
 /** Creates the compactor, which needs the live bodies of the restored state machine. */

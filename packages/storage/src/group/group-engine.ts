@@ -157,7 +157,7 @@ export class GroupEngine implements GroupStore {
     const { cacheBytesMax } = this.#deps.limits;
     this.#cache.ownTerm = isLeading ? term : undefined;
     this.#cache.bound(isLeading ? cacheBytesMax : followerCacheBytes(cacheBytesMax));
-    if (!isLeading) this.#components.reader.dropSlices();
+    if (!isLeading) this.#components.slices.dropWindows();
     this.#isLeading = isLeading;
     this.#deps.leadingChanged?.();
   }
@@ -477,6 +477,7 @@ export class GroupEngine implements GroupStore {
     this.#components.repairer.stop();
     this.#components.tail.close({ code: "closed", message: "the store was closed" });
     this.#components.source.close();
+    this.#components.slices.close();
   }
 
   /**
@@ -545,6 +546,7 @@ export class GroupEngine implements GroupStore {
     this.#live = undefined;
     old.tail.close({ code: "closed", message: "a snapshot replaced the log" });
     old.source.close();
+    old.slices.close();
     this.#cache.clear();
     const { index, term } = must(loaded.generation.meta, "an installed snapshot has a checkpoint");
     const point = { index, term };

@@ -32,6 +32,8 @@ export interface LogTailDeps {
   readonly cache: EntryCache;
   readonly source: SegmentSource;
   readonly repairer: Pick<EntryRepairer, "salvage">;
+  /** See `WalAppend.checksumOf`. */
+  readonly checksumOf?: (entry: Entry) => number;
   /** The index of the latest checkpoint. */
   covered(): number;
   readonly failed: (failure: StoreFailure) => void;
@@ -149,7 +151,7 @@ export class LogTail {
       const { hardState, entries } = waiting.request;
       const admission = this.#deps.wal.append(
         this.#deps.group,
-        { hardState, entries },
+        { hardState, entries, checksumOf: this.#deps.checksumOf },
         (result) => {
           if (result.ok) this.#appended(waiting, result.value.placements);
           else this.#failed(waiting, { ...result.failure });

@@ -62,6 +62,7 @@ export const TOY_FRAMING: BodyFraming = {
       (sum, at) => sum + Math.max(1, TOY_FRAMING.rowCount(entry, at)),
       0,
     ),
+  mayScatter: () => true,
   rowBytes: ROW_BYTES,
   batchOffset: (entry, at) => {
     const reader = new ByteReader(entry.subarray(at));

@@ -62,6 +62,10 @@ export class PendingAppend {
     return this.#request.drop === true;
   }
 
+  get checksumOf(): WalAppend["checksumOf"] {
+    return this.#request.checksumOf;
+  }
+
   get prefaced(): boolean {
     return this.#prefaced;
   }

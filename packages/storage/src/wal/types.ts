@@ -95,6 +95,8 @@ export interface WalAppend {
   readonly resetTo?: LogPoint | undefined;
   /** Removes the entries from this index on. */
   readonly truncateFrom?: LogIndex | undefined;
+  /** Computes the CRC-32 of an entry's data instead of the WAL, for a caller that needs its intermediate values. */
+  readonly checksumOf?: ((entry: Entry) => number) | undefined;
   /**
    * Consecutive entries that continue the log. If the first index is already in the log, the log is truncated from
    * there. The data is written by reference and must not change until the append completes. One entry's data may be at

@@ -505,7 +505,7 @@ export class WalWriter implements Wal {
       into.log.append(entry);
       into.segment.lastIndexes.set(pending.group, entry.index);
       into.segment.dataBytes += entry.data.length;
-      this.#builder.entry(pending.group, entry, pending.placements);
+      this.#builder.entry(pending.group, entry, pending.placements, pending.checksumOf?.(entry));
       pending.advance();
       progress = true;
     }

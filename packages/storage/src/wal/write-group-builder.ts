@@ -87,8 +87,12 @@ export class WriteGroupBuilder {
   }
 
   /** Adds an entry. `finish` appends its location to `placements`. */
-  entry(group: GroupId, entry: Entry, placements: Placements): void {
-    const crc = this.#crc32(entry.data);
+  entry(
+    group: GroupId,
+    entry: Entry,
+    placements: Placements,
+    crc: number = this.#crc32(entry.data),
+  ): void {
     encodeEntry(this.#buffer, {
       group,
       entryKind: entry.kind,

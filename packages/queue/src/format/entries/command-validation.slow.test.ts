@@ -26,7 +26,7 @@ import {
   readEntryHeader,
   readMatchVector,
 } from "./entry.ts";
-import { bodyRecordCrc, bodyRecordsOf } from "./entry-records.ts";
+import { bodyRecordCrc, bodyRecordsOf, hasUnorderedSend } from "./entry-records.ts";
 
 const fifo = { deduplicationScope: "queue", contentBasedDeduplication: false } as const;
 
@@ -446,6 +446,15 @@ describe("entries", () => {
         expect(readEntryHeader(encodeEntry(commands, 1_000))?.version).toBe(version);
       }
     }
+  });
+
+  it("hasUnorderedSend finds a send with message groups behind other commands", () => {
+    const plain = COMMANDS.filter((command) => !hasUnorderedSend(encodeEntry([command], 1_000)));
+    expect(plain.length).toBeLessThan(COMMANDS.length);
+    expect(plain.map(({ op }) => op)).toContain("send");
+    expect(hasUnorderedSend(encodeEntry(plain, 1_000))).toBe(false);
+    expect(hasUnorderedSend(encodeEntry([...plain, ...COMMANDS], 1_000))).toBe(true);
+    expect(hasUnorderedSend(encodeEntry(COMMANDS, 1_000).subarray(0, 15))).toBe(false);
   });
 
   it("bodyRecordsOf and bodyRecordCrc find the records of an entry and their checksums", () => {

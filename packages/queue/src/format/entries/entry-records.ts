@@ -1,7 +1,7 @@
 /** Locates the body records within a log entry, so that storage can check each of them for corruption. */
 
 import { ByteReader } from "@kqueuey/base";
-import { type CommandKind, fieldsOffset } from "../commands/command.ts";
+import { COMMAND, type CommandKind, fieldsOffset } from "../commands/command.ts";
 import { batchRowCount } from "../messages/batch-record.ts";
 import { BODY_RECORD_PREFIX_BYTES } from "../messages/body-record.ts";
 import { commandSpec } from "./command-spec.ts";
@@ -19,6 +19,15 @@ const PLAIN_COMMANDS: ReadonlySet<CommandKind> = new Set([
   "tombstoneRanges",
 ]);
 
+/** The sends whose messages can have a message group, a priority or both. */
+const UNORDERED_SENDS: ReadonlySet<number> = new Set([
+  COMMAND.sendGrouped,
+  COMMAND.sendFifo,
+  COMMAND.sendJobs,
+  COMMAND.sendFifoJobs,
+  COMMAND.sendKeyed,
+]);
+
 /**
  * Returns the offsets of the entry's body records in ascending order, or undefined if the entry is malformed. The
  * contents of the records are not read, so corruption inside them does not affect the result.
@@ -33,6 +42,17 @@ export function countBodies(entry: Uint8Array): number | undefined {
     (sum, at) => sum + Math.max(1, batchRowCount(entry, at)),
     0,
   );
+}
+
+/** Whether the entry has a send whose messages are often delivered out of the order of the log. */
+export function hasUnorderedSend(entry: Uint8Array): boolean {
+  const reader = new ByteReader(entry);
+  reader.skip(ENTRY_HEADER_BYTES);
+  for (let left = readEntryHeader(entry)?.commands ?? 0; left > 0 && reader.ok; left--) {
+    if (UNORDERED_SENDS.has(reader.u8())) return true;
+    reader.skip(reader.u32());
+  }
+  return false;
 }
 
 function locateRecords(
