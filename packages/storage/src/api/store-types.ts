@@ -44,8 +44,8 @@ export interface BodyFraming {
   /** Counts the bodies in an intact entry. Returns undefined if it may hold other contents, such as a job's result. */
   countBodies(entry: Uint8Array): number | undefined;
   /**
-   * Whether an entry's bodies are likely to be delivered out of the order of the log. The answer affects only the cost of
-   * reads. The entry may be malformed.
+   * Whether an entry's bodies are likely to be delivered out of the order of the log. The answer affects only the cost
+   * of reads. The entry may be malformed.
    */
   mayScatter(entry: Uint8Array): boolean;
   /** Length of a row. */

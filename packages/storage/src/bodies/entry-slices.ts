@@ -25,7 +25,7 @@ import {
 import { IN_MEMORY, isBodySegment } from "./segment-ledger.ts";
 
 const SLICE_BYTES = 4 * 1024;
-/** If the bodies of an entry are larger than this on average, its slices have this size, which saves calls and memory. */
+/** An entry whose mean body is larger than this has slices of this size, which saves calls and memory. */
 const LARGE_SLICE_BYTES = 16 * 1024;
 /** An entry that is no larger is always read whole. */
 export const UNSLICED_BYTES_MAX: number = 2 * SLICE_BYTES;
