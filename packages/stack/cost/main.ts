@@ -16,9 +16,9 @@ import { PLANTED_REGRESSIONS, type PlantedRegression } from "./planted-regressio
 import { PROGRAMS } from "./programs/programs.ts";
 import { formatComparison, formatDeviations, formatRun, type Listing } from "./report.ts";
 
-const HELP = `Measures the product in simulated clusters. A counted case reports function calls, peer frames, log entries, disk
-writes and engine runs. A program reports peak memory, bytes read, the longest wait of a healthy job, refused sends,
-worker restarts and lost jobs. CASE is the name of either, or "programs" for all programs.
+const HELP = `Measures the product in simulated clusters. A counted case reports function calls, peer frames, log
+entries, disk writes and engine runs. A program reports peak memory, bytes read, the longest wait of a healthy job,
+refused sends, worker restarts and lost jobs. CASE is the name of either, or "programs" for all programs.
 
   npm run cost -- [CASE...]              print the figures of these cases, by default of all
   npm run cost -- check [CASE...]        fail if a figure differs from the committed one by more than its tolerance
