@@ -29,8 +29,8 @@ export const CLUSTER = {
 const FIXED_LIMITS = { connectionsMax: 10_000, waitingPollsMax: 10_000 };
 
 /** Creates a cluster that differs from `CLUSTER` by `changes`. Its nodes have not started yet. */
-export function createCluster(changes: Partial<ClusterPlan>): StackCluster {
-  const options = { config: FIXED_LIMITS, clientLatencyMs: 1, skipsCheckers: true };
+export function createCluster(changes: Partial<ClusterPlan>, clientLatencyMs = 1): StackCluster {
+  const options = { config: FIXED_LIMITS, clientLatencyMs, skipsCheckers: true };
   return new StackCluster({ ...CLUSTER, ...changes }, options);
 }
 

@@ -1,5 +1,6 @@
 /** Planted regressions, which prove that the cost check can fail. Each exists only in a temporary bundle. */
 import type { Patch } from "../../sim/planted/bug.ts";
+import { FIGURE } from "./programs/figures.ts";
 
 /** A change to the compiled product that must raise one figure of one case or program beyond its tolerance. */
 export interface PlantedRegression {
@@ -24,6 +25,26 @@ export const PLANTED_REGRESSIONS: readonly PlantedRegression[] = [
         return toOutgoingMessageOnce(...args);
       }
       function toOutgoingMessageOnce(`,
+    },
+  },
+  {
+    description: "the margin of the send window does not grow with the response time",
+    caseName: "slow-disk",
+    figure: FIGURE.refusals,
+    patch: {
+      file: "client/dist/connections/send-window.js",
+      find: "sharesWrites ? SHARED_WRITE.queueing * unloadedMs : 0",
+      replace: "0",
+    },
+  },
+  {
+    description: "a forwarded message keeps the key with which it was received",
+    caseName: "forwarded-jobs",
+    figure: FIGURE.lost,
+    patch: {
+      file: "client/dist/producer/forwarded-message.js",
+      find: "undefined : keyOfCopy(message)",
+      replace: "undefined : message.deduplicationId",
     },
   },
 ];

@@ -2,7 +2,7 @@
 import { assert } from "@kqueuey/base";
 import type { SimCluster } from "@kqueuey/sim";
 import type { ClusterPlan } from "../../src/cluster/cluster-plan.ts";
-import { createCluster, runWithoutViolations } from "../cluster.ts";
+import { CLUSTER, createCluster, runWithoutViolations } from "../cluster.ts";
 import type { Measurement } from "../measurement.ts";
 import { Application } from "./application.ts";
 import { FIGURE } from "./figures.ts";
@@ -27,9 +27,12 @@ const KIB = 1_024;
 
 /** Measures a program. Rejects if it has finished no job, or has left other jobs than its failing ones stored. */
 export function measureProgram(program: Program, seed: number): Promise<Measurement> {
-  const stack = createCluster({ ...program.cluster, seed });
+  const { syncMs, clientLatencyMs, startMs } = timingOf(seed);
+  const disk = { ...CLUSTER.disk, syncLatencyMs: { from: syncMs, to: syncMs } };
+  const stack = createCluster({ disk, ...program.cluster, seed }, clientLatencyMs);
   const usage = observeNodes(stack.sim);
   return runWithoutViolations(stack, async () => {
+    await stack.sleep(startMs);
     const readAtStart = usage.readBytes;
     const app = new Application(stack);
     await program.run(app);
@@ -46,6 +49,16 @@ export function measureProgram(program: Program, seed: number): Promise<Measurem
     };
     return { unit: "run", figures, functions: {} };
   });
+}
+
+/**
+ * Returns the fixed latencies of a seed, and its phase relative to the nodes' timers. Most programs draw no random
+ * numbers, so their seeds would otherwise give equal figures, and a calibration could not tell how much a harmless
+ * shift in timing moves them. Random latencies would instead let every unrelated change move the figures.
+ */
+function timingOf(seed: number): { syncMs: number; clientLatencyMs: number; startMs: number } {
+  const variant = seed - 1;
+  return { syncMs: 1 + (variant % 3), clientLatencyMs: 1 + (variant % 2), startMs: variant * 230 };
 }
 
 /** Returns totals that stay up to date. It must be called before the nodes start. */
