@@ -20,23 +20,31 @@ test("the printed command turns off the retention of all queues of four days and
 });
 
 test("dead letters are a warning once their metered memory exceeds a quarter of the budget", async () => {
-  const status = await (await setUp().client()).clusterStatus();
+  const cli = setUp();
+  const client = await cli.client("live");
+  for (const name of ["small", "emails"])
+    await client.createQueue(name, { attributes: { attempts: 1 } });
+  await client.queue("live").send("job");
+  await client.queue("small").send("job");
+  await client.queue("emails").sendBatch(["a", "b"]);
+  for (const name of ["small", "emails"])
+    for (const message of await client.queue(name).receive({ maxMessages: 2 }))
+      await message.release({ error: "declined" });
+  await (await cli.cluster()).advance("2s");
+  const status = await client.clusterStatus();
   const check = (bytes: number) =>
     checkDeadLetterMemory({
+      client,
       status,
+      signal: cli.stop.signal,
       metricsOf: async () =>
-        [
-          "kqueuey_job_memory_limit_bytes 2800000",
-          'kqueuey_queue_dead_letters{queue="small.dead"} 100',
-          'kqueuey_queue_dead_letters{queue="emails.dead"} 110',
-          `kqueuey_dead_letter_memory_bytes ${bytes}`,
-        ].join("\n"),
+        `kqueuey_job_memory_limit_bytes 2800000\nkqueuey_dead_letter_memory_bytes ${bytes}`,
     });
   expect(await check(700_000)).toEqual([]);
   expect(await check(840_000)).toMatchObject([
     {
       severity: "warning",
-      what: expect.stringContaining("210 dead letters take 30 %"),
+      what: expect.stringContaining("3 dead letters take 30 %"),
       next: expect.stringContaining("kqueuey queue set emails.dead --retention 14d"),
     },
   ]);

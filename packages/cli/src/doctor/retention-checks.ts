@@ -3,14 +3,19 @@
  * letters that use up the memory because nothing removes them.
  */
 import type { ClusterClient, ClusterStatus } from "@kqueuey/client";
-import { SQS_RETENTION_MS } from "@kqueuey/contract";
+import { ownerOfManagedQueue, SQS_RETENTION_MS } from "@kqueuey/contract";
+import { readQueueStats, sizeOf } from "../cluster/queue-stats.ts";
+import type { QueueRow } from "../render/dead-letters.ts";
 import { formatCount } from "../render/table.ts";
 import { type Finding, formatNames } from "./finding.ts";
 import { parseMetrics } from "./metric-checks.ts";
 
 /** What the check of dead letters reads from the cluster. */
 export interface DeadLetterCheckDeps {
+  readonly client: ClusterClient;
   readonly status: ClusterStatus;
+  readonly signal: AbortSignal;
+  /** Returns the metrics of a node, without the series of single queues. */
   metricsOf(node: number): Promise<string>;
 }
 
@@ -50,14 +55,26 @@ export async function checkDeadLetterMemory(
     return (value("kqueuey_dead_letter_memory_bytes") ?? 0) / budgetBytes;
   });
   const part = Math.max(0, ...parts);
-  const counts = new Map<string, number>();
-  const series = /^kqueuey_queue_dead_letters\{queue="([^"]+)"[^}]*\} (\S+)$/gm;
-  for (const [, queue = "", count] of texts.join("\n").matchAll(series))
-    counts.set(queue, (counts.get(queue) ?? 0) + Number(count));
-  const total = [...counts.values()].reduce((sum, count) => sum + count, 0);
-  const [largest] = [...counts].sort(([, one], [, other]) => other - one).map(([queue]) => queue);
-  if (largest === undefined || part <= BUDGET_PART) return [];
-  const what = `${formatCount(total)} dead letters take ${Math.round(part * 100)} % of a node's memory budget, and from 80 % their sources refuse sends`;
-  const next = `redrive or purge them (kqueuey dlq list), or let them expire: kqueuey queue set ${largest} --retention 14d`;
+  if (part <= BUDGET_PART) return [];
+  const stores = await readDeadLetterQueues(deps).catch(() => []);
+  const total = stores.reduce((sum, store) => sum + sizeOf(store), 0);
+  // The caller's key may not see those queues.
+  const subject = total === 0 ? "dead letters" : `${formatCount(total)} dead letters`;
+  const what = `${subject} take ${Math.round(part * 100)} % of a node's memory budget, and from 80 % their sources refuse sends`;
+  // A retention on a queue that the user has chosen could also delete live jobs.
+  const managed = stores.find(({ name }) => ownerOfManagedQueue(name) !== undefined);
+  const next = `redrive or purge them (kqueuey dlq list), or let them expire: kqueuey queue set ${managed?.name ?? "QUEUE.dead"} --retention 14d`;
   return [{ severity: "warning", where: "queues", what, next }];
+}
+
+/** Returns the queues that store the dead letters of other queues, the largest first. */
+async function readDeadLetterQueues({
+  client,
+  signal,
+}: DeadLetterCheckDeps): Promise<readonly QueueRow[]> {
+  const { queues } = await readQueueStats(client, { signal });
+  const named = new Set(queues.map(({ deadLetterQueue }) => deadLetterQueue));
+  return queues
+    .filter(({ name }) => named.has(name) || ownerOfManagedQueue(name) !== undefined)
+    .sort((one, other) => sizeOf(other) - sizeOf(one));
 }

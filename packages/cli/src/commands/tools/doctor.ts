@@ -79,7 +79,7 @@ async function runChecks(context: CliContext, options: Options): Promise<void> {
         checkQueues(client, signal),
         checkQueueEncryption(client, signal),
         checkDefaultRetention(client, signal),
-        checkDeadLetterMemory({ status, metricsOf }),
+        checkDeadLetterMemory({ client, status, metricsOf, signal }),
         checkTopics(client, Date.now(), signal),
         checkDroppingSubscriptions(client, signal),
         checkPartitions({ client, status, metricsOf, nowMs: Date.now(), signal }),
