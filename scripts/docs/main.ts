@@ -20,6 +20,7 @@ import { ROOT } from "../bootstrap.mjs";
 import { ERROR_TABLES } from "./errors.ts";
 import { API_LIMITS_TABLE, JOB_LIMITS_TABLE, QUEUE_LIMITS_TABLE } from "./limits.ts";
 import { codeList, table, withSections } from "./markdown.ts";
+import { memoryTable } from "./memory.ts";
 import { methodList } from "./methods.ts";
 import { alertTable, metricTables } from "./metrics.ts";
 import { permissionRows } from "./permissions.ts";
@@ -60,6 +61,7 @@ const PAGES: Readonly<Record<string, (page: string) => string | Promise<string>>
   "docs/reference/sqs.md": withSections({ actions: codeList(ACTION_NAMES), table: sqsDifferences }),
   "docs/reference/config.md": withSections({ table: SETTINGS_TABLE }),
   "docs/reference/limits.md": withSections({
+    memory: await memoryTable(),
     apis: API_LIMITS_TABLE,
     queues: QUEUE_LIMITS_TABLE,
     jobs: JOB_LIMITS_TABLE,
