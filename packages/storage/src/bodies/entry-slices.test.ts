@@ -133,6 +133,13 @@ describe("reading entries in slices", () => {
     expect(reads.length).toBeLessThan(40);
   });
 
+  test("visits that take a fifth of each entry, as in a FIFO queue, soon read whole entries", () => {
+    const backlog = knownBacklog();
+    for (const { entry } of backlog.round(0))
+      backlog.expectRead(Array.from({ length: 20 }, (_, at) => ({ ...backlog.ref(at), entry })));
+    expect(Math.min(...backlog.takeReads().slice(-10))).toBeGreaterThan(100_000);
+  });
+
   test("a request starts the reads of all its slices at once", () => {
     const backlog = knownBacklog();
     backlog.reader.read(backlog.round(0), () => undefined);

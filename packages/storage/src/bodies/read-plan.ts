@@ -18,6 +18,7 @@ const READS_MAX = 256;
 const READ_BYTES_MAX = LARGE_READS_MAX * RANGE_BYTES_MAX;
 /** The weight of the latest visit in the moving average. */
 const VISIT_WEIGHT = 1 / 4;
+const LONG_VISIT_BODIES = 4;
 
 /** Bytes that a request needs from one entry. */
 export interface NeededRange {
@@ -47,9 +48,12 @@ export class EntryVisits {
     this.#bodies += count;
   }
 
-  /** Whether a visit to an entry with this many bodies will probably take at least half of them. */
+  /**
+   * Whether a visit to an entry with this many bodies will probably take half of them, or an eighth if visits are long.
+   * A FIFO queue makes long visits in many small receives, which share the read-ahead of whole entries.
+   */
   isWholeReadBetter(bodies: number): boolean {
-    return 2 * this.#meanBodies >= bodies;
+    return (this.#meanBodies >= LONG_VISIT_BODIES ? 8 : 2) * this.#meanBodies >= bodies;
   }
 }
 
