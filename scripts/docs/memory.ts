@@ -30,7 +30,7 @@ const USABLE_PART = 0.8;
 /** The jobs of one round, which fill one page of the index. */
 const JOBS = 512;
 const QUEUE = "jobs";
-const ATTEMPTS = defaultAttempts(false);
+const ATTEMPTS = must(defaultAttempts(false), "a standard queue has default attempts");
 
 const ROWS: Readonly<Record<string, (node: MeteredNode) => Promise<unknown>>> = {
   "A waiting job": (node) => node.send(),

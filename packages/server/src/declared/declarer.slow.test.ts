@@ -46,6 +46,7 @@ function declarerOf(
         subscribe: (...args) => broker.subscribe(...args),
         describeQueue: (...args) => broker.describeQueue(...args),
         describeSubscription: (...args) => broker.describeSubscription(...args),
+        changeSubscription: (...args) => broker.changeSubscription(...args),
         ...changes,
       },
       logger,
