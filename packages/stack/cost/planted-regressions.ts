@@ -47,4 +47,44 @@ export const PLANTED_REGRESSIONS: readonly PlantedRegression[] = [
       replace: "undefined : message.deduplicationId",
     },
   },
+  {
+    description: "an idle group does not end its deduplication keys",
+    caseName: "weekly-job",
+    figure: FIGURE.lost,
+    patch: {
+      file: "replica/dist/leader/group-maintenance.js",
+      find: " || machine.recordsDueMs <= clusterNow",
+      replace: "",
+    },
+  },
+  {
+    description: "a job that kills its worker gets no backoff",
+    caseName: "poison-job",
+    figure: FIGURE.restarts,
+    patch: {
+      file: "queue/dist/apply/leases/retry.js",
+      find: "!core.rules.backsOffCrashes",
+      replace: "true",
+    },
+  },
+  {
+    description: "every page that a turn touches keeps a full lease plane",
+    caseName: "tenants-memory",
+    figure: FIGURE.memory,
+    patch: {
+      file: "queue/dist/state/pages/page-pool.js",
+      find: "lazy: { waitingMax: 16,",
+      replace: "lazy: { waitingMax: Infinity,",
+    },
+  },
+  {
+    description: "an entry must be read whole before its slices can be read",
+    caseName: "tenants-disk",
+    figure: FIGURE.reads,
+    patch: {
+      file: "storage/dist/bodies/entry-slices.js",
+      find: "!framing.mayScatter(data)",
+      replace: "true",
+    },
+  },
 ];

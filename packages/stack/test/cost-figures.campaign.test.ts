@@ -1,8 +1,15 @@
 /** Checks how measured costs are compared with the committed figures and with earlier runs. */
+import { readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
-import { findDeviations, formatFigures, updateFigures } from "../cost/committed-figures.ts";
+import {
+  type CommittedFigures,
+  findDeviations,
+  formatFigures,
+  updateFigures,
+} from "../cost/committed-figures.ts";
 import type { Amounts, Run } from "../cost/measurement.ts";
 import { FIGURE } from "../cost/programs/figures.ts";
+import { PROGRAMS } from "../cost/programs/programs.ts";
 import { formatComparison, formatRun } from "../cost/report.ts";
 
 const COMMITTED = {
@@ -60,6 +67,13 @@ describe("the committed figures", () => {
       [FIGURE.wait]: { value: 7, tolerance: 100 },
       [FIGURE.lost]: { value: 0, tolerance: 0 },
     });
+  });
+
+  test("no committed figure accepts a lost job", () => {
+    const file = new URL("../cost/figures.json", import.meta.url);
+    const figures: CommittedFigures = JSON.parse(readFileSync(file, "utf8"));
+    for (const name of Object.keys(PROGRAMS))
+      expect(figures[name]?.[FIGURE.lost], name).toEqual({ value: 0, tolerance: 0 });
   });
 
   test("the file is JSON with one line for each figure", () => {
