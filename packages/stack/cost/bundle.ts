@@ -18,8 +18,8 @@ const SIMULATOR_FILE = /^(sim|stack)\/|^(base|contract)\/src\//;
 const DEFINE_REQUIRE =
   'const require = process.getBuiltinModule("node:module").createRequire(import.meta.url);';
 
-/** Writes the bundle to `outfile`. The file of `patch` is a compiled file. Throws if the patch does not apply. */
-export async function bundleCases(outfile: string, patch?: Patch): Promise<void> {
+/** Writes the bundle to `outfile`. Each patch changes a different compiled file. Throws if one does not apply. */
+export async function bundleCases(outfile: string, patches: readonly Patch[] = []): Promise<void> {
   await build({
     absWorkingDir: join(PACKAGES, ".."),
     entryPoints: [join(import.meta.dirname, "case-process.ts")],
@@ -29,7 +29,7 @@ export async function bundleCases(outfile: string, patch?: Patch): Promise<void>
     platform: "node",
     banner: { js: DEFINE_REQUIRE },
     logLevel: "silent",
-    plugins: patch === undefined ? [separateSimulator] : [separateSimulator, patching(patch)],
+    plugins: [separateSimulator, ...patches.map(patching)],
   });
 }
 

@@ -14,8 +14,8 @@ export interface RunOptions {
   readonly seed: number;
   /** The number of processes that run at a time. */
   readonly workers: number;
-  /** A change to the compiled product, which exists only in this run. */
-  readonly patch?: Patch;
+  /** Changes to the compiled product, which exist only in this run. */
+  readonly patches?: readonly Patch[];
 }
 
 const ROOT = join(import.meta.dirname, "..", "..", "..");
@@ -24,7 +24,7 @@ const OUTPUT_BYTES_MAX = 16 * 1_048_576;
 const execute = promisify(execFile);
 
 /** Measures the cases. Rejects if a case fails, for example because a job was not handled. */
-export async function runCases({ cases, seed, workers, patch }: RunOptions): Promise<Run> {
+export async function runCases({ cases, seed, workers, patches }: RunOptions): Promise<Run> {
   const node = await pinnedNode();
   const folder = await mkdtemp(join(tmpdir(), "kqueuey-cost-"));
   const program = join(folder, "case-process.mjs");
@@ -39,7 +39,7 @@ export async function runCases({ cases, seed, workers, patch }: RunOptions): Pro
     }
   };
   try {
-    await bundleCases(program, patch);
+    await bundleCases(program, patches);
     await Promise.all(Array.from({ length: workers }, work));
   } finally {
     waiting.length = 0;

@@ -104,11 +104,11 @@ async function check(run: Run, options: RunOptions): Promise<number> {
 }
 
 async function detects(
-  { caseName, figure, description, patch }: PlantedRegression,
+  { caseName, figure, description, patches }: PlantedRegression,
   committed: CommittedFigures,
   options: RunOptions,
 ): Promise<boolean> {
-  const run = await runCases({ ...options, cases: [caseName], patch });
+  const run = await runCases({ ...options, cases: [caseName], patches });
   const rise = findDeviations(committed, run).find(
     (each) => each.figure === figure && each.measured > each.committed.value,
   );

@@ -7,7 +7,7 @@ export interface PlantedRegression {
   readonly description: string;
   readonly caseName: string;
   readonly figure: string;
-  readonly patch: Patch;
+  readonly patches: readonly Patch[];
 }
 
 /** The check of a case or program also runs its regressions. */
@@ -17,74 +17,93 @@ export const PLANTED_REGRESSIONS: readonly PlantedRegression[] = [
     description: "the client validates each message twice",
     caseName: "plain",
     figure: "calls in client",
-    patch: {
-      file: "client/dist/producer/outgoing-message.js",
-      find: "export function toOutgoingMessage(",
-      replace: `export function toOutgoingMessage(...args) {
+    patches: [
+      {
+        file: "client/dist/producer/outgoing-message.js",
+        find: "export function toOutgoingMessage(",
+        replace: `export function toOutgoingMessage(...args) {
         toOutgoingMessageOnce(...args);
         return toOutgoingMessageOnce(...args);
       }
       function toOutgoingMessageOnce(`,
-    },
+      },
+    ],
   },
   {
     description: "the margin of the send window does not grow with the response time",
     caseName: "slow-disk",
     figure: FIGURE.refusals,
-    patch: {
-      file: "client/dist/connections/send-window.js",
-      find: "sharesWrites ? SHARED_WRITE.queueing * unloadedMs : 0",
-      replace: "0",
-    },
+    patches: [
+      {
+        file: "client/dist/connections/send-window.js",
+        find: "sharesWrites ? SHARED_WRITE.queueing * unloadedMs : 0",
+        replace: "0",
+      },
+    ],
   },
   {
     description: "a forwarded message keeps the key with which it was received",
     caseName: "forwarded-jobs",
     figure: FIGURE.lost,
-    patch: {
-      file: "client/dist/producer/forwarded-message.js",
-      find: "undefined : keyOfCopy(message)",
-      replace: "undefined : message.deduplicationId",
-    },
+    patches: [
+      {
+        file: "client/dist/producer/forwarded-message.js",
+        find: "undefined : keyOfCopy(message)",
+        replace: "undefined : message.deduplicationId",
+      },
+    ],
   },
   {
-    description: "an idle group does not end its deduplication keys",
+    description: "deduplication keys age only with traffic",
     caseName: "weekly-job",
     figure: FIGURE.lost,
-    patch: {
-      file: "replica/dist/leader/group-maintenance.js",
-      find: " || machine.recordsDueMs <= clusterNow",
-      replace: "",
-    },
+    patches: [
+      {
+        file: "replica/dist/leader/group-maintenance.js",
+        find: " || machine.recordsDueMs <= clusterNow",
+        replace: "",
+      },
+      {
+        file: "queue/dist/apply/dedup/known-requests.js",
+        find: "core.rules.outagesEndKeys ? core.now : ANY_TIME",
+        replace: "ANY_TIME",
+      },
+    ],
   },
   {
     description: "a job that kills its worker gets no backoff",
     caseName: "poison-job",
     figure: FIGURE.restarts,
-    patch: {
-      file: "queue/dist/apply/leases/retry.js",
-      find: "!core.rules.backsOffCrashes",
-      replace: "true",
-    },
+    patches: [
+      {
+        file: "queue/dist/apply/leases/retry.js",
+        find: "!core.rules.backsOffCrashes",
+        replace: "true",
+      },
+    ],
   },
   {
     description: "every page that a turn touches keeps a full lease plane",
     caseName: "tenants-memory",
     figure: FIGURE.memory,
-    patch: {
-      file: "queue/dist/state/pages/page-pool.js",
-      find: "lazy: { waitingMax: 16,",
-      replace: "lazy: { waitingMax: Infinity,",
-    },
+    patches: [
+      {
+        file: "queue/dist/state/pages/page-pool.js",
+        find: "lazy: { waitingMax: 16,",
+        replace: "lazy: { waitingMax: Infinity,",
+      },
+    ],
   },
   {
     description: "an entry must be read whole before its slices can be read",
     caseName: "tenants-disk",
     figure: FIGURE.reads,
-    patch: {
-      file: "storage/dist/bodies/entry-slices.js",
-      find: "!framing.mayScatter(data)",
-      replace: "true",
-    },
+    patches: [
+      {
+        file: "storage/dist/bodies/entry-slices.js",
+        find: "!framing.mayScatter(data)",
+        replace: "true",
+      },
+    ],
   },
 ];
