@@ -3,7 +3,6 @@
 import type { Core } from "../../state/core.ts";
 import { type Call, finish, hashQueueCommand } from "../call.ts";
 import { raiseLevel } from "../levels/raise-level.ts";
-import { passAllSlotsOn } from "../partitions/sealed.ts";
 import { beginHandover } from "../schedules/handover.ts";
 
 /** Applies `initCluster`. Only the first such command sets the secret. */
@@ -23,8 +22,6 @@ export function applyRaiseLevel(core: Core, call: Call): void {
   const before = core.rules;
   beginHandover(core, level);
   raiseLevel(core, level);
-  if (core.rules.sealSupersedesSlotResults && !before.sealSupersedesSlotResults)
-    passAllSlotsOn(core);
   hashQueueCommand(core, call, level);
   finish(call, core.rules !== before);
 }

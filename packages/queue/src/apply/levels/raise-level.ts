@@ -6,6 +6,7 @@ import { LEVEL_MIN } from "../../format/limits.ts";
 import type { Core } from "../../state/core.ts";
 import { keepDeadLetters } from "../catalogue/managed-queues.ts";
 import { convertParking } from "../limits/parking.ts";
+import { passAllSlotsOn } from "../partitions/sealed.ts";
 
 /** Raises the feature level. The level never decreases. */
 export function raiseLevel(core: Core, level: number): void {
@@ -16,6 +17,8 @@ export function raiseLevel(core: Core, level: number): void {
   if (core.rules.tracksKeyedSends && !before.tracksKeyedSends) assumeKeyedSends(core);
   if (core.rules.retentionCanBeOff && !before.retentionCanBeOff) keepDeadLetters(core);
   if (core.rules.storesKeyDigests && !before.storesKeyDigests) core.requests.resetKeyDigests();
+  if (core.rules.sealSupersedesSlotResults && !before.sealSupersedesSlotResults)
+    passAllSlotsOn(core);
 }
 
 /**
