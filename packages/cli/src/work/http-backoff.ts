@@ -14,7 +14,7 @@ import type { WorkLog } from "./work-log.ts";
 
 /** The worker pauses, or holds a group, after this many consecutive postponed jobs. */
 const CONSECUTIVE_MAX = 100;
-/** The worker makes its shortest pause after 429s for this many different groups, without an accepted job in between. */
+/** The worker makes its shortest pause after consecutive 429s for this many different groups. */
 const REFUSED_GROUPS_MAX = 100;
 /** The number of throttled groups that are tracked. The one that has been tracked for longest makes room. */
 const GROUPS_MAX = 10_000;

@@ -45,9 +45,9 @@ export function forwardedMessage(message: ReceivedMessage): BodyMessage {
 }
 
 /**
- * Returns the key that makes it harmless to send a keyed message on twice. The received key cannot serve, because a queue
- * through which the job has already passed remembers it, and would drop the copy as a duplicate. The id alone cannot
- * either, because the copies of one publish share it.
+ * Returns the key that makes it harmless to send a keyed message on twice. The received key cannot serve, because a
+ * queue through which the job has already passed remembers it, and would drop the copy as a duplicate. The id alone
+ * cannot either, because the copies of one publish share it.
  */
 function keyOfCopy({ deduplicationId, queue, id }: ReceivedMessage): string | undefined {
   return deduplicationId === undefined ? undefined : `${queue}/${id}`;

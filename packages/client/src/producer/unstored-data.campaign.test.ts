@@ -173,7 +173,7 @@ test.each([
 
 test("equal bodies that are sent on to a FIFO queue which deduplicates by content are all stored", async () => {
   const { client, mails } = await setUp();
-  const fifo = { contentBasedDeduplication: true };
+  const fifo = { deduplicationScope: "queue", contentBasedDeduplication: true } as const;
   await client.createQueue("next.fifo", { attributes: { fifo } });
   await mails.sendBatch(["a", "b"].map((key) => ({ body: "same", groupId: "g", key })));
   await client.queue("next.fifo").sendBatch(await mails.receive({ maxMessages: 2 }));
