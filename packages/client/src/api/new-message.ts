@@ -29,9 +29,9 @@ export interface MessageOptions extends JobOptions, FanInOptions {
   readonly groupId?: string | undefined;
   /**
    * A deduplication key of 1 to 128 characters without control characters. For 24 hours, another send with the same
-   * key stores nothing and returns the id of the first message, even if that message has since been acknowledged or
-   * purged. Each key uses 30 bytes of memory on every node that stores the queue. On a FIFO queue the key is the SQS
-   * deduplication id, which lasts five minutes. Cancelling the message frees its key.
+   * key stores nothing and returns the id of the first message, even if that message has since been acknowledged.
+   * Each key uses 30 bytes of memory on every node that stores the queue. On a FIFO queue the key is the SQS
+   * deduplication id, which lasts five minutes. Cancelling or purging the message frees its key.
    */
   readonly key?: string | undefined;
 }
