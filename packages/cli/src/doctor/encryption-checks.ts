@@ -2,9 +2,8 @@
  * The checks of `kqueuey doctor` that look for the encryption attributes of SQS and SNS. The cluster accepts them so
  * that existing configurations apply, but it does not encrypt messages.
  */
-import type { ClusterClient } from "@kqueuey/client";
-import { ownerOfManagedQueue } from "@kqueuey/contract";
 import { formatCount } from "../render/table.ts";
+import type { DescribedQueues } from "./described-queues.ts";
 import { type Finding, formatNames } from "./finding.ts";
 
 interface Described {
@@ -12,32 +11,11 @@ interface Described {
   readonly awsAttributes?: readonly string[];
 }
 
-/** Each queue costs one call, so only this many are examined. */
-const QUEUES_MAX = 1_000;
-const CONCURRENT_READS_MAX = 8;
-
-/** Checks the queues until `signal` is aborted, and notes it if some of them were not examined. */
-export async function checkQueueEncryption(
-  client: ClusterClient,
-  signal: AbortSignal,
-): Promise<readonly Finding[]> {
-  const page = await client.listQueues({ limit: QUEUES_MAX, signal }).catch(() => undefined);
-  // `checkQueues` reports why the queues cannot be listed.
-  if (page === undefined) return [];
-  const described: Described[] = [];
-  // The cluster creates a managed dead-letter queue without encryption attributes.
-  const names = page.queues.filter((name) => ownerOfManagedQueue(name) === undefined);
-  const remaining = names.values();
-  const describe = async (): Promise<void> => {
-    for (const name of remaining) {
-      const queue = await client.describeQueue(name, { signal }).catch(() => undefined);
-      if (queue !== undefined) described.push(queue);
-    }
-  };
-  await Promise.all(Array.from({ length: CONCURRENT_READS_MAX }, describe));
-  const findings = encryptionFindings("queues", described);
-  if (page.nextAfter === undefined && described.length === names.length) return findings;
-  const what = `only ${formatCount(described.length)} of the queues were checked for encryption attributes`;
+/** Checks the queues, and notes it if some of them were not examined. */
+export function checkQueueEncryption({ queues, isPartial }: DescribedQueues): readonly Finding[] {
+  const findings = encryptionFindings("queues", queues);
+  if (!isPartial) return findings;
+  const what = `only ${formatCount(queues.length)} of the queues were checked for encryption attributes`;
   return [...findings, { severity: "ok", where: "queues", what, next: "kqueuey export" }];
 }
 

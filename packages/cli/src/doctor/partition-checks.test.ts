@@ -2,7 +2,8 @@
 import type { ClusterClient } from "@kqueuey/client";
 import { expect, test } from "vitest";
 import { setUp } from "../testing/command-line.ts";
-import { checkPartitions, type PartitionCheckDeps } from "./partition-checks.ts";
+import { describeQueues } from "./described-queues.ts";
+import { checkPartitions, checkSlots, type PartitionCheckDeps } from "./partition-checks.ts";
 
 async function check(client: ClusterClient, changes: Partial<PartitionCheckDeps>) {
   const status = await client.clusterStatus();
@@ -12,16 +13,17 @@ async function check(client: ClusterClient, changes: Partial<PartitionCheckDeps>
   return findings.map(({ what, next }) => `${what}; ${next}`);
 }
 
-test("a partitioned queue with slots is named only if it has a group limit", async () => {
+test("a partitioned queue is named only if it has both slots and a group limit", async () => {
   const client = await setUp().client("q");
-  await client.setQueueAttributes("q", { partitions: 2 });
-  const metricsOf = async () =>
-    'kqueuey_queue_job_records{queue="q",partition="1-0",kind="slots"} 1\n';
-  expect(await check(client, { metricsOf })).toEqual([]);
-  await client.setQueueAttributes("q", { groupLimit: { inFlight: 1 } });
-  expect(await check(client, { metricsOf })).toEqual([
-    expect.stringMatching(/^messages of one slot .*: q; always send a slot/),
-  ]);
+  const { signal } = new AbortController();
+  const notes = async () =>
+    checkSlots(await describeQueues(client, signal)).map(({ what }) => what);
+  await client.setQueueAttributes("q", { partitions: 2, groupLimit: { inFlight: 1 } });
+  expect(await notes()).toEqual([]);
+  await client.queue("q").send({ body: "job", slot: "s", groupId: "g" });
+  expect(await notes()).toEqual([expect.stringMatching(/^messages of one slot .*: q$/)]);
+  await client.setQueueAttributes("q", { groupLimit: null });
+  expect(await notes()).toEqual([]);
 });
 
 test("queues in group 0 are named, and so is a queue that has been draining for over an hour", async () => {

@@ -6,6 +6,7 @@
 import { dataGroupsOf, messagesToDrain } from "@kqueuey/contract";
 import { formatShortDuration } from "../render/progress.ts";
 import { formatMessages } from "../render/table.ts";
+import type { DescribedQueues } from "./described-queues.ts";
 import type { Finding } from "./finding.ts";
 import { checkSaturation, type SaturationCheckDeps } from "./saturation-check.ts";
 
@@ -17,11 +18,12 @@ export interface PartitionCheckDeps extends SaturationCheckDeps {
 const DRAINING_LONG_MS = 3_600_000;
 /** The number of queues that each check names. */
 const NAMED_MAX = 5;
-/** The number of partitioned queues with slots whose attributes are read. */
-const EXAMINED_MAX = 50;
 const WHERE = "queues";
 
-/** Runs the checks. One that cannot be completed reports nothing, because other checks report the cause. */
+/**
+ * Runs the checks that read metrics. One that cannot be completed reports nothing, because other checks report the
+ * cause.
+ */
 export async function checkPartitions(deps: PartitionCheckDeps): Promise<readonly Finding[]> {
   const { leader } = deps.status;
   if (leader === undefined || dataGroupsOf(deps.status).length === 0) return [];
@@ -29,7 +31,6 @@ export async function checkPartitions(deps: PartitionCheckDeps): Promise<readonl
   const draining = queuesIn(metrics, "kqueuey_queue_draining_partitions");
   const results = await Promise.allSettled([
     checkSaturation(deps),
-    checkSlots(deps),
     ...draining.slice(0, NAMED_MAX).map((queue) => checkDraining(deps, queue)),
   ]);
   return [
@@ -56,24 +57,17 @@ async function checkDraining(
   return { severity: "ok", where: WHERE, what, next };
 }
 
-/** Names the queues that route their slots by message group. Only the leader of a partition reports its slots. */
-async function checkSlots(deps: PartitionCheckDeps): Promise<Finding | undefined> {
-  const { client, status, signal } = deps;
-  const nodes = status.nodes.filter(({ healthy }) => healthy);
-  const metrics = await Promise.all(nodes.map(({ id }) => deps.metricsOf(id)));
-  const series = metrics
-    .join("\n")
-    .matchAll(/^kqueuey_queue_job_records\{queue="([^"]+)",partition="[^"]+",kind="slots"\} /gm);
-  const names = [...new Set([...series].map(([, name = ""]) => name))].slice(0, EXAMINED_MAX);
-  const queues = await Promise.all(names.map((name) => client.describeQueue(name, { signal })));
+/** Names the queues that have slots and route them by message group. */
+export function checkSlots({ queues }: DescribedQueues): readonly Finding[] {
   const affected = queues
-    .filter(({ partitions = [] }) => partitions.length > 1)
+    .filter(({ partitions = [], jobs }) => partitions.length > 1 && (jobs?.slots ?? 0) > 0)
     .filter(({ attributes }) => (attributes.groupLimit ?? attributes.groupOverrides) !== undefined)
-    .map(({ name }) => name);
-  if (affected.length === 0) return undefined;
+    .map(({ name }) => name)
+    .sort();
+  if (affected.length === 0) return [];
   const what = `messages of one slot may not replace each other if their message groups differ, in queues with partitions and group limits: ${formatNames(affected)}`;
   const next = "always send a slot with the same message group, or use one partition";
-  return { severity: "ok", where: WHERE, what, next };
+  return [{ severity: "ok", where: WHERE, what, next }];
 }
 
 function formatNames(queues: readonly string[]): string {

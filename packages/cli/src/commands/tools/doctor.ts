@@ -11,13 +11,14 @@ import {
 import { NodeHttp } from "../../cluster/node-http.ts";
 import { learnMembers } from "../../contexts/learn-members.ts";
 import { checkFailingCalls, checkMissingQueues } from "../../doctor/condition-checks.ts";
+import { describeQueues } from "../../doctor/described-queues.ts";
 import { checkQueueEncryption } from "../../doctor/encryption-checks.ts";
 import { type Finding, SEVERITIES, worstOf } from "../../doctor/finding.ts";
 import { checkGroups } from "../../doctor/group-checks.ts";
 import { checkKeyFiles } from "../../doctor/key-file-check.ts";
 import { mergeNodeFindings } from "../../doctor/merge-findings.ts";
 import { checkNode, type NodeCheck, readMetrics } from "../../doctor/node-check.ts";
-import { checkPartitions } from "../../doctor/partition-checks.ts";
+import { checkPartitions, checkSlots } from "../../doctor/partition-checks.ts";
 import { checkHiddenQueues, checkQueues, type QueueCheck } from "../../doctor/queue-checks.ts";
 import { checkDeadLetterMemory, checkDefaultRetention } from "../../doctor/retention-checks.ts";
 import {
@@ -77,7 +78,10 @@ async function runChecks(context: CliContext, options: Options): Promise<void> {
         readMetrics(http, status.nodes.find(({ id }) => id === node) ?? NO_NODE, signal);
       const [checked, ...others] = await Promise.all([
         checkQueues(client, signal),
-        checkQueueEncryption(client, signal),
+        describeQueues(client, signal).then((described) => [
+          ...checkQueueEncryption(described),
+          ...checkSlots(described),
+        ]),
         checkDefaultRetention(client, signal),
         checkDeadLetterMemory({ client, status, metricsOf, signal }),
         checkTopics(client, Date.now(), signal),
