@@ -1,4 +1,5 @@
 /** Parses a new message in JSON. The output of `kqueuey receive --json` is valid input. */
+import { hash } from "node:crypto";
 import type {
   AttributeValue,
   FanInOptions,
@@ -63,12 +64,15 @@ function newMessageOf(fields: Readonly<Record<string, unknown>>): MessageObject 
 
 /**
  * Returns the key for sending on a line of `receive --json`, unless the line has no key or sets `key` itself. A queue
- * through which the job has already passed remembers the received key, and would drop the copy as a duplicate.
+ * through which the job has already passed remembers the received key, and would drop the copy as a duplicate. The id
+ * alone cannot serve, because a script may split one message into several lines, each with its own `deduplicationId`.
+ * That field is hashed so that the key does not grow each time the job is sent on.
  */
 export function keyOfCopy(fields: Readonly<Record<string, unknown>>): string | undefined {
   const { messageId, deduplicationId, key } = fields;
   const isInherited = typeof deduplicationId === "string" && typeof key !== "string";
-  return isInherited && typeof messageId === "string" ? messageId : undefined;
+  if (!isInherited || typeof messageId !== "string") return undefined;
+  return `${messageId}/${hash("sha256", deduplicationId).slice(0, 16)}`;
 }
 
 /** Converts the fields of a line into a message. `moreFields` continues the list of valid fields in an error. */
@@ -95,10 +99,11 @@ export function messageOf(value: object, moreFields = ""): MessageObject {
   return message;
 }
 
-/** `receive --json` prints the key under its SQS name. */
+/** `receive --json` prints the key under its SQS name. In such a line, `key` replaces the received key. */
 function keyOf(take: (name: string) => unknown): string | undefined {
   const [key, id] = ["key", "deduplicationId"].map((name) => textOf(name, take(name)));
-  if (key === undefined || id === undefined || key === id) return key ?? id;
+  const isReceived = take("messageId") !== undefined;
+  if (isReceived || key === undefined || id === undefined || key === id) return key ?? id;
   throw invalidMessage("key and deduplicationId are aliases: set only one");
 }
 

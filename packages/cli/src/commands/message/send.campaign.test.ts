@@ -191,8 +191,23 @@ test("a keyed line of receive --json returns to its queue once, unless the line 
   await t.run("send", "q", "--jsonl");
   expect(await storedTexts(t)).toEqual(["job"]);
   const followUp = parseJsonFollowUp(JSON.stringify({ ...JSON.parse(received), queue: "q" }));
-  expect(followUp.message.key).toBe(JSON.parse(received).messageId);
+  expect(followUp.message.key).toContain(JSON.parse(received).messageId);
 });
+
+test.each(["deduplicationId", "key"])(
+  "a received line that is split into lines with different values of %s is stored once for each",
+  async (field) => {
+    let lines: string[] = [];
+    const t = await withQueue({ lines: () => linesOf(...lines) });
+    await t.run("send", "q", "job", "--key", "k");
+    const received = JSON.parse((await t.run("receive", "q", "--ack", "--json")).out);
+    lines = ["a", "b", "a"].map((part) =>
+      JSON.stringify({ ...received, body: part, [field]: part }),
+    );
+    await t.run("send", "q", "--jsonl");
+    expect(await storedTexts(t)).toEqual(["a", "b"]);
+  },
+);
 
 test("send --jsonl rejects attributeTypes that match no attribute", async () => {
   const t = await withLines(
