@@ -242,16 +242,16 @@ describe("the crash backoff", () => {
     expect(secondsAfter(driver, killed(3))).toEqual([1, 1, 1]);
   });
 
-  test("a job that is about to reach its retention period is neither delayed nor dead-lettered", () => {
-    const driver = new WorkerDriver(25, { retentionMs: 60_000 });
+  test("a job in the last hour of its retention period is neither delayed nor dead-lettered", () => {
+    const driver = new WorkerDriver(25, { retentionMs: 3_600_000 });
     expect(secondsAfter(driver, killed(8))).toEqual(Array(8).fill(0));
     expect(driver.depth()).toEqual([1, 0, 0]);
   });
 
-  test("a job that is about to reach its time to live is not delayed", () => {
+  test("a job in the last hour of its time to live is not delayed", () => {
     const driver = new WorkerDriver(25);
     driver.run([{ op: "tombstone", queue: 1, leases: driver.lease(1) }]);
-    driver.send({ ttlMs: 100_000 });
+    driver.send({ ttlMs: 3_600_000 });
     expect(secondsAfter(driver, killed(3))).toEqual([0, 0, 0]);
   });
 

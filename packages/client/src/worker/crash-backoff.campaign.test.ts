@@ -55,6 +55,14 @@ test.each([1_000, 10_000])(
   },
 );
 
+test("a job that kills its workers becomes a dead letter before a short retention period deletes it", async () => {
+  const cluster = await startJobCluster({ retentionMs: 900_000 });
+  await cluster.queue.send("poison");
+  supervise(cluster, 30_000, () => true);
+  await cluster.kq.advance("16m");
+  expect(await textsIn(cluster.client, "q.dead")).toEqual(["poison"]);
+});
+
 test("after a crash loop has been fixed, its jobs wait for at most a minute", async () => {
   const cluster = await startJobCluster();
   const { kq, queue } = cluster;

@@ -36,8 +36,11 @@ const CRASH_BACKOFF: RetryPolicy = {
   jitterPercent: 20,
 };
 
-/** A job that expires within this time gets no crash backoff, which could take its last chance to run. */
-const EXPIRY_MARGIN_MS = 2 * CRASH_BACKOFF.maxMs;
+/**
+ * A job that expires within this time gets no crash backoff. It needs that time to use up its attempts, or it would be
+ * deleted by the expiry instead of becoming a dead letter.
+ */
+const EXPIRY_MARGIN_MS = 3_600_000;
 
 /** Returns the delay after the given attempt, from 1. `seed` selects the jitter. */
 export function backoffMs(policy: RetryPolicy, attempt: number, seed: number): number {

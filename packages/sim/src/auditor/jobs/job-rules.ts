@@ -11,7 +11,7 @@ import { receivableAt, wakeGroups } from "./limits.ts";
 
 const ATTEMPTS_MAX = 10;
 const CRASH_BACKOFF = { initialMs: 2_500, maxMs: 60_000, factorPercent: 200, jitterPercent: 20 };
-const CRASH_EXPIRY_MARGIN_MS = 120_000;
+const CRASH_EXPIRY_MARGIN_MS = 3_600_000;
 const UNKNOWN: MessageStatus = { status: "unknown", value: "", progress: "", failure: "" };
 
 /** The general rules on which those of job control build. */
