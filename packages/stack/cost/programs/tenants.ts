@@ -23,7 +23,7 @@ export const TENANTS_ON_DISK: Program = {
   run: (app) => drainTenants(app, { tenants: 1_000, jobsPerTenant: 20, bodyBytes: 1_000 }),
 };
 
-/** The failed jobs stay in flight. The tenant's healthy jobs are older than the backlog, and should not wait for it. */
+/** The failed jobs stay in flight and make their tenant noisy, so its healthy jobs wait behind the newer backlog. */
 export const FAILING_TENANT: Program = {
   description:
     "an SQS consumer backs off from five failing jobs of one tenant, beside another's backlog",
