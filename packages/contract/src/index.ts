@@ -98,9 +98,12 @@ export {
 export { compileFilter, type Filter } from "./filters/filter.ts";
 export { FilterError } from "./filters/filter-error.ts";
 export { type FilterAttribute, FilterInput, type FilterScope } from "./filters/filter-input.ts";
+export type { Finding, FindingSeverity } from "./finding.ts";
+export { fromFindingMessage, toFindingMessage } from "./finding.ts";
 export * from "./gen/kqueuey/v1/admin_pb.ts";
 export * from "./gen/kqueuey/v1/cluster_pb.ts";
 export * from "./gen/kqueuey/v1/error_pb.ts";
+export { type Finding as FindingMessage, FindingSchema } from "./gen/kqueuey/v1/finding_pb.ts";
 export * from "./gen/kqueuey/v1/inspect_pb.ts";
 export * from "./gen/kqueuey/v1/job_types_pb.ts";
 export * from "./gen/kqueuey/v1/jobs_pb.ts";

@@ -13,6 +13,7 @@ import { expect, test } from "vitest";
 import { file_kqueuey_v1_admin } from "./gen/kqueuey/v1/admin_pb.ts";
 import { file_kqueuey_v1_cluster } from "./gen/kqueuey/v1/cluster_pb.ts";
 import { file_kqueuey_v1_error } from "./gen/kqueuey/v1/error_pb.ts";
+import { file_kqueuey_v1_finding } from "./gen/kqueuey/v1/finding_pb.ts";
 import { file_kqueuey_v1_inspect } from "./gen/kqueuey/v1/inspect_pb.ts";
 import { file_kqueuey_v1_job_types } from "./gen/kqueuey/v1/job_types_pb.ts";
 import { file_kqueuey_v1_jobs } from "./gen/kqueuey/v1/jobs_pb.ts";
@@ -71,6 +72,7 @@ test("the generated code matches the proto files (run `npm run generate` if not)
     file_kqueuey_v1_admin,
     file_kqueuey_v1_cluster,
     file_kqueuey_v1_error,
+    file_kqueuey_v1_finding,
     file_kqueuey_v1_inspect,
     file_kqueuey_v1_job_types,
     file_kqueuey_v1_jobs,
