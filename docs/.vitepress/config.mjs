@@ -44,6 +44,7 @@ const SECTIONS = {
     "reference/",
     "glossary.md",
   ],
+  Specification: ["specification/README.md", "specification/guarantees.md", "specification/"],
   Internals: ["ARCHITECTURE.md", "STYLE.md", "internals/", "internals/groups/"],
   Decisions: ["adr/"],
 };
@@ -67,7 +68,7 @@ export default {
     search: { provider: "local" },
     sidebar: Object.entries(SECTIONS).map(([text, entries]) => ({
       text,
-      collapsed: text === "Internals" || text === "Decisions",
+      collapsed: ["Specification", "Internals", "Decisions"].includes(text),
       items: entries.flatMap(pagesOf).map((page) => ({ text: titleOf(page), link: `/${page}` })),
     })),
   },

@@ -28,9 +28,9 @@ const PAGES = [
   "reference/admin.md",
   "reference/client.md",
   "reference/errors.md",
-  "reference/jobs.md",
-  "reference/tools.md",
-  "reference/workers.md",
+  "specification/jobs.md",
+  "specification/tools.md",
+  "specification/workers.md",
 ];
 /** The sources of the command package's other contents. */
 const OPERATOR_FILES = {

@@ -22,7 +22,7 @@ function findSnippets(): Map<string, string> {
     const folder = `${source}../../../docs/${name}/`;
     return readdirSync(folder).map((page) => `${folder}${page}`);
   });
-  const reference = `${source}../../../docs/reference/workers.md`;
+  const reference = `${source}../../../docs/specification/workers.md`;
   for (const page of [`${source}../README.md`, reference, ...pages]) {
     const name = basename(page, ".md").toLowerCase();
     for (const [, code = ""] of readFileSync(page, "utf8").matchAll(/^```ts\n([\s\S]*?)^```$/gm)) {

@@ -13,7 +13,7 @@ test("the example worker in the workers guide processes a valid order and dead-l
   const log = vi.spyOn(console, "log").mockImplementation((...args) => void printed.push(args));
   const signals = process.listeners("SIGTERM");
   const [worker = ""] = snippetsOf(new URL("guides/workers.md", DOCS));
-  const [functions = ""] = snippetsOf(new URL("reference/workers.md", DOCS));
+  const [functions = ""] = snippetsOf(new URL("specification/workers.md", DOCS));
   const reading = snippetsOf(new URL("guides/retries.md", DOCS)).at(-1) ?? "";
   await runSnippet(worker, modules);
   const stop = process.listeners("SIGTERM").find((listener) => !signals.includes(listener));

@@ -182,7 +182,7 @@ describe("the installed command line", () => {
     expect(files).toEqual(
       expect.arrayContaining([
         "docs/operate/install.md",
-        "docs/reference/guarantees.md",
+        "docs/specification/guarantees.md",
         "deploy/systemd/kqueuey.service",
         "deploy/helm/kqueuey/templates/_helpers.tpl",
         "proto/kqueuey/v1/queue.proto",

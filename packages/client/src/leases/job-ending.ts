@@ -1,6 +1,6 @@
 /**
  * Decides what happens to a job when its handler, its worker or its process ends. Single handlers, batches and
- * the exit hook all ask this file, and docs/reference/workers.md shows the same table.
+ * the exit hook all ask this file, and docs/specification/workers.md shows the same table.
  *
  * A job is acknowledged only if its work may be taken as done. When the worker cannot know that, the job runs again,
  * because a repeat is allowed and a loss is not.

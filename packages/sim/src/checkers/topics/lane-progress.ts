@@ -2,7 +2,7 @@
  * Checks that a healthy lane keeps delivering, whatever happens to the other lanes. A lane is healthy while its queue
  * has room, the groups of its topic, its queue and the catalogue have a leader that all nodes know, and the only faults
  * in progress are cuts of other groups. A lane is not healthy while one of those leaders waits for the clock of a voter
- * that is down (docs/reference/guarantees.md#clocks).
+ * that is down (docs/specification/guarantees.md#clocks).
  */
 import { type GroupId, must } from "@kqueuey/base";
 import type { Copy } from "../../auditor/topics/topic-model.ts";
