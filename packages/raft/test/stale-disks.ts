@@ -1,6 +1,7 @@
 /**
  * Determines which old disk copies the random fault schedules may restore. Raft guarantees to detect a restored copy
- * only if a majority of the other voters has recorded that the node was further ahead. See `docs/guarantees.md`.
+ * only if a majority of the other voters has recorded that the node was further ahead. See
+ * `docs/specification/guarantees.md`.
  */
 import { must, type NodeId } from "@kqueuey/base";
 import { decodeMembership, majoritySize } from "../src/index.ts";

@@ -12,7 +12,10 @@ import { MemoryEdge } from "../../testing/memory-edge.ts";
 const IN_GROUP_0 = "three nodes with their queues in group 0";
 const PARTITIONED = "three nodes with four partitions per queue";
 
-/** The rows whose promises hold per partition or per message group in a partitioned queue. See docs/guarantees.md. */
+/**
+ * The rows whose promises hold per partition or per message group in a partitioned queue. See
+ * docs/specification/guarantees.md.
+ */
 const PER_PARTITION = [
   "ReceiveMessage: a group of a standard queue has at least 30 messages in flight",
   "ReceiveMessage: how many messages a receive returns",
