@@ -18,7 +18,7 @@ export const JOBS: readonly Behaviour[] = [
     action: "SetQueueAttributes",
     behaviour: "a `MessageRetentionPeriod` of 63072000, which is 730 days",
     service: "`InvalidAttributeValue`",
-    ours: "turns the [retention](jobs.md#retention) off; `GetQueueAttributes` reports this period for any queue without retention",
+    ours: "turns the [retention](../specification/jobs.md#retention) off; `GetQueueAttributes` reports this period for any queue without retention",
     test: async (sqs) => {
       await sqs.createQueue("q");
       const off = { MessageRetentionPeriod: "63072000" };
@@ -32,7 +32,7 @@ export const JOBS: readonly Behaviour[] = [
     action: "ListQueues",
     behaviour: "a queue that has `attempts`, as most queues from the other APIs do",
     service: "has a dead-letter queue only if you create one",
-    ours: "has the [managed dead-letter queue](jobs.md#dead-letter-storage) `NAME.dead`, which is listed and can be received from",
+    ours: "has the [managed dead-letter queue](../specification/jobs.md#dead-letter-storage) `NAME.dead`, which is listed and can be received from",
     test: async (sqs) => {
       const url = await sqs.createQueue("q", { "KQueuey.Attempts": "3" });
       assert.deepEqual((await ok(sqs, "ListQueues", {}))["QueueUrls"], [url, `${url}.dead`]);
