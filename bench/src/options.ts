@@ -59,7 +59,7 @@ A peer that is not installed is skipped, and the output says how to install it.
   --smoke             take one tiny sample, only to check that a workload runs
   --cgroup FOLDER     the cgroup in which to create CPU quotas (default: the cgroup of this process)
   --json FILE         where to save the samples (default: bench/dist/results.json)
-  --publish FILE,…    measure nothing, and write these saved results into docs/benchmarks.md and the chart
+  --publish FILE,…    measure nothing, and write these saved results into the published tables and the chart
   --profile FOLDER    write the CPU profile and the event-loop statistics of each KQueuey node
 
 Workloads:

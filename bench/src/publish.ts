@@ -1,4 +1,4 @@
-/** Writes saved results into the manual: the tables of docs/benchmarks.md, and the chart of the README. */
+/** Writes saved results into the tables of docs/benchmarks.md and bench/RESULTS.md, and into the README's chart. */
 import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { exitWithUsageError } from "../../scripts/flags.ts";
@@ -8,7 +8,8 @@ import type { Result } from "./results.ts";
 import type { Workload } from "./workload.ts";
 import { WORKLOADS } from "./workloads/table.ts";
 
-const PAGE = fileURLToPath(new URL("../../docs/benchmarks.md", import.meta.url));
+const MANUAL = fileURLToPath(new URL("../../docs/benchmarks.md", import.meta.url));
+const RESULTS = fileURLToPath(new URL("../RESULTS.md", import.meta.url));
 const CHART = fileURLToPath(new URL("../../docs/benchmarks.svg", import.meta.url));
 
 /** Replaces the table of each workload that has samples in a file of results, and keeps the other tables. */
@@ -31,10 +32,12 @@ export function publish(file: string): void {
 }
 
 function publishTable(workload: Workload, result: Result): void {
+  // The manual has only the table that belongs to its chart.
+  const path = workload.chart === undefined ? RESULTS : MANUAL;
   const order = WORKLOADS.map(({ name }) => name);
-  const page = addSection(readFileSync(PAGE, "utf8"), workload.name, order);
-  writeFileSync(PAGE, replaceSection(page, workload, result));
-  console.log(`Wrote the table of "${workload.name}" into ${PAGE}.`);
+  const page = addSection(readFileSync(path, "utf8"), workload.name, order);
+  writeFileSync(path, replaceSection(page, workload, result));
+  console.log(`Wrote the table of "${workload.name}" into ${path}.`);
 }
 
 function publishChart({ name, chart }: Workload, result: Result): void {

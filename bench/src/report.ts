@@ -1,4 +1,4 @@
-/** Formats the result of a workload as Markdown, for the terminal and for docs/benchmarks.md. */
+/** Formats the result of a workload as Markdown, for the terminal and for the published tables. */
 import { median, type Result, type Sample } from "./results.ts";
 import type { Workload } from "./workload.ts";
 
