@@ -35,6 +35,7 @@ const PAGES = [
 /** The sources of the command package's other contents. */
 const OPERATOR_FILES = {
   "CHANGELOG.md": "CHANGELOG.md",
+  "UPGRADE-FROM-1.3.md": "UPGRADE-FROM-1.3.md",
   deploy: "deploy",
   docs: "docs",
   proto: "packages/contract/proto",
