@@ -37,7 +37,7 @@ export const API_LIMITS_TABLE: string = table(
     apiRow("Delay of a message", duration(NATIVE.messageDelayMs.max), (sqs) =>
       duration(sqs.delaySeconds.max * 1_000),
     ),
-    apiRow("Retention period", duration(NATIVE.retentionMs.max), (sqs) =>
+    apiRow("Retention period, if it is on", duration(NATIVE.retentionMs.max), (sqs) =>
       duration(sqs.retentionSeconds.max * 1_000),
     ),
   ],

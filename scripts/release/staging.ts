@@ -28,9 +28,7 @@ const PAGES = [
   "reference/admin.md",
   "reference/client.md",
   "reference/errors.md",
-  "specification/jobs.md",
-  "specification/tools.md",
-  "specification/workers.md",
+  "specification",
 ];
 /** The sources of the command package's other contents. */
 const OPERATOR_FILES = {

@@ -161,7 +161,7 @@ export interface Limit {
 export interface Rate {
   /** From 1 to 1,000,000, and at most 100,000 per second. */
   readonly count: number;
-  /** The period, from 1 to 86,400,000 ms. Default: 1,000. */
+  /** The period, from 1 to 2,678,400,000 ms, which is 31 days. Default: 1,000. */
   readonly perMs?: number | undefined;
   /** How many deliveries may start at once after an idle period. Default: the rate's share of 50 ms, or 1. */
   readonly burst?: number | undefined;
