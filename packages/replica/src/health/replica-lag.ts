@@ -2,13 +2,11 @@
  * Decides which replicas are *behind*. A replica is behind while it receives or installs a snapshot, and while it has
  * not stored and applied an entry that was committed ten seconds ago. If another node stopped, its group would have to
  * wait for that replica, so it does not count towards the failures that the group tolerates.
- *
- * Each node judges its own replicas. It also judges those of its peers by the applied indexes that they report, because
- * a peer of release 1.3.0 reports a replica as counted however far it lags.
+ * Each node judges its own replicas.
  */
 import type { GroupId, LogIndex, Term } from "@kqueuey/base";
 import type { RaftStatus } from "@kqueuey/raft";
-import type { GroupsReport, ReplicaReport } from "../wire/group-report.ts";
+import type { GroupsReport } from "../wire/group-report.ts";
 import { BEHIND_AFTER_MS, CommitHistory } from "./commit-history.ts";
 
 /** The condition of a node that would be ready if none of its replicas were behind. */
@@ -51,24 +49,9 @@ export class ReplicaLag {
   whyBehind({ group, raft, snapshots }: LaggingReplica): string | undefined {
     if (snapshots.isReceiving) return INSTALLING;
     const { applied, durable } = raft.status();
-    const overdue = this.#overdueIndex(group);
+    const overdue = this.#histories.get(group)?.overdueIndex(this.#nowMs()) ?? 0;
     if (applied < overdue) return LACKING;
     // A follower applies committed entries from memory, even while its disk is stalled.
     return durable < overdue ? NOT_WRITTEN : undefined;
-  }
-
-  /** Returns a peer's report, in which no replica is counted if its applied index shows that it is behind. */
-  correct(report: GroupsReport): GroupsReport {
-    const isWrong = ({ group, applied, isCounted }: ReplicaReport): boolean =>
-      isCounted && applied < this.#overdueIndex(group);
-    if (!report.replicas.some(isWrong)) return report;
-    const replicas = report.replicas.map((each) =>
-      isWrong(each) ? { ...each, isCounted: false } : each,
-    );
-    return { ...report, replicas, hasUnreportedLag: true };
-  }
-
-  #overdueIndex(group: GroupId): number {
-    return this.#histories.get(group)?.overdueIndex(this.#nowMs()) ?? 0;
   }
 }

@@ -10,7 +10,7 @@ import { ClusterHealth } from "../health/cluster-health.ts";
 import { DiskSpace } from "../health/disk-space.ts";
 import { type NodeReport, PeerStatusTracker } from "../health/peer-status.ts";
 import { UNREADY } from "../health/readiness.ts";
-import { REPLICA_BEHIND, ReplicaLag } from "../health/replica-lag.ts";
+import { ReplicaLag } from "../health/replica-lag.ts";
 import { StatusReporter } from "../health/status-reporter.ts";
 import { PeerLinks } from "../links/peer-links.ts";
 import type { AddressBook } from "../membership/address-book.ts";
@@ -124,17 +124,14 @@ export class NodePeers {
     return frame;
   }
 
-  /** Returns the latest known status of a node, with the lag that a peer of release 1.3.0 does not report itself. */
+  /** Returns the latest known status of a node. */
   reportOf(id: NodeId, nowMs: MonotonicMs): NodeReport {
     if (id === this.#id) return this.statusReporter.build();
     const report = this.statuses.report(id, nowMs);
     // A peer counts as healthy for a moment after its connection has closed, although it may have stopped.
     if (report.healthy && !this.features.hasReported(id))
       return { ...report, conditions: [UNREADY] };
-    const { conditions } = report;
-    const isLagging = this.#deps.groups.reportOf(id)?.hasUnreportedLag === true;
-    if (!isLagging || conditions?.includes(REPLICA_BEHIND) !== false) return report;
-    return { ...report, conditions: [...conditions, REPLICA_BEHIND] };
+    return report;
   }
 
   /** Counts a part of a frame as contact with a peer, whose heartbeats may be waiting behind that frame. */

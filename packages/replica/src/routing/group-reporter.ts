@@ -110,7 +110,7 @@ export class GroupReporter {
     const nowMs = this.#deps.nowMs();
     const known = table.reportOf(from) && this.#probes.get(from);
     this.#probes.set(from, { boot: report.boot, probe });
-    table.record(from, replicaLag.correct(report), nowMs);
+    table.record(from, report, nowMs);
     const echo = frame.echo.boot === this.#deps.boot() ? frame.echo.probe : 0;
     const isRecent = this.#lag.record(
       from,

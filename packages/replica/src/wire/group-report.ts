@@ -54,8 +54,6 @@ export interface GroupsReport {
   readonly metadataIndex: LogIndex;
   /** The node's replicas of data groups, ordered by group. */
   readonly replicas: readonly ReplicaReport[];
-  /** Set by the receiver, and never sent, if the node has reported a replica as counted although it is behind. */
-  readonly hasUnreportedLag?: true;
 }
 
 const IS_COUNTED = 1;

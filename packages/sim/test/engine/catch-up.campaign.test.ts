@@ -1,7 +1,7 @@
 /** Tests that a follower catches up by snapshot in a busy cluster, and that it is ready only once it has caught up. */
 import { must, type NodeId } from "@kqueuey/base";
 import { encodePurgeQueue, NO_REQUEST_ID } from "@kqueuey/queue";
-import { controlFrame, decodeFrame, encoded } from "@kqueuey/replica/testing";
+import { decodeFrame, encoded } from "@kqueuey/replica/testing";
 import { describe, expect, test } from "vitest";
 import { createOf, GROUP, QUEUE, sendOf } from "../../../replica/test/engine-inputs.ts";
 import { groupOf, HostedGroup } from "../harness/hosted-group.ts";
@@ -145,29 +145,6 @@ describe("the readiness of a running node", () => {
     expect(follower.engine.unreadyReason()).toMatch("the disk has not written them");
     follower.disk.faults.slowSyncMs = 0;
     group.untilReady();
-  });
-
-  test("a peer that reports its lagging replica as counted, as release 1.3.0 does, is not counted", () => {
-    const scene = new Scene();
-    const { cluster, follower, leader, group } = scene;
-    cluster.delivers = (each) => {
-      const frame = each.from === follower ? decodeFrame(each.bytes) : undefined;
-      if (frame?.kind !== "groups") return !scene.isAppend(each);
-      const replicas = frame.report.replicas.map((replica) => ({ ...replica, isCounted: true }));
-      const { engine } = each.to;
-      const report = controlFrame({ ...frame, report: { ...frame.report, replicas } });
-      engine.onFrame(follower.id, "main", Buffer.concat(report));
-      engine.onFrame(
-        follower.id,
-        "main",
-        Buffer.concat(controlFrame({ kind: "conditions", names: [] })),
-      );
-      return false;
-    };
-    group.call(sendOf(QUEUE, 2_000));
-    expect(cluster.pass(12_000, () => scene.isCounted() === false)).toBe(true);
-    const status = leader.engine.reports(cluster.now).find(({ id }) => id === follower.id);
-    expect(status?.conditions).toEqual(["replica.behind"]);
   });
 
   test("no node is behind in an idle cluster, in a burst, with a slow disk or after a change of leader", () => {
