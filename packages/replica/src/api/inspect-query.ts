@@ -57,7 +57,6 @@ type MessageGroupQuery =
 /** The queries about the recent activity of queues. */
 type ActivityQuery =
   | ({ readonly kind: "follow" } & FollowQuery)
-  | { readonly kind: "workers"; readonly queueId: QueueId }
   /** Like `history` for the totals of the group, but without the managed dead-letter queues. */
   | { readonly kind: "ownerHistory" };
 
@@ -83,7 +82,7 @@ export type InspectQuery =
       /** The 16-byte message id. */
       readonly id: Uint8Array;
     }
-  /** Like `explain`, but leaves out the message's place in the order of delivery. It needs feature level 10. */
+  /** Like `explain`, but leaves out the message's place in the order of delivery. */
   | { readonly kind: "find"; readonly queueId: QueueId; readonly id: Uint8Array }
   | ({ readonly kind: "stats" } & StatsFields)
   /** Like `stats`, but leaves the managed dead-letter queues out of the page. */
@@ -112,7 +111,7 @@ export type InspectQuery =
       readonly keyHash: Uint8Array;
     }
   | {
-      /** Finds the newest message of a slot, or with `hasEnded` its newest result. It needs feature level 8. */
+      /** Finds the newest message of a slot, or with `hasEnded` its newest result. */
       readonly kind: "slot";
       readonly queueId: QueueId;
       readonly slot: string;
@@ -193,10 +192,8 @@ export interface GroupDetails {
   readonly partitionedQueues?: number;
 }
 
-/** The limits that can hold back messages. A limit is encoded on the wire by its position in this list. */
-export const ACTIVE_LIMITS = ["rate", "in_flight", "group"] as const;
 /** The queue's rate limit, the queue's concurrency limit, or the limit or hold of a message group. */
-export type ActiveLimit = (typeof ACTIVE_LIMITS)[number];
+export type ActiveLimit = "rate" | "in_flight" | "group";
 
 /** The failures, workers, active limit and stalled parents of a queue or partition. */
 export interface QueueActivity {
@@ -250,22 +247,6 @@ export interface GroupOverview {
 /** The maximum number of workers in a list. */
 export const LISTED_WORKERS_MAX = 1_000;
 
-/** One worker of a queue. */
-export interface ListedWorker {
-  /** The name that the worker gave, or else its access key and address. */
-  readonly name: string;
-  readonly lastSeenAgoMs: number;
-  /** Whether the worker holds a message. */
-  readonly isBusy: boolean;
-}
-
-/** The workers of a queue or partition. */
-export interface WorkerList {
-  readonly workers: readonly ListedWorker[];
-  /** True if the list is cut off, or if messages are in flight although no listed worker is busy. */
-  readonly hasMore: boolean;
-}
-
 /** The time between two samples of a history. Nodes of one cluster must agree on it. */
 export const SAMPLE_INTERVAL_MS = 30_000;
 
@@ -307,7 +288,6 @@ export type InspectResult =
   | { readonly kind: "topics"; readonly reports: readonly TopicReport[] }
   | ({ readonly kind: "finished" } & FinishedPage)
   | ({ readonly kind: "followed" } & FollowedPage)
-  | ({ readonly kind: "workers" } & WorkerList)
   | {
       readonly kind: "largestGroups";
       readonly groups: readonly { readonly groupId: string; readonly messages: number }[];

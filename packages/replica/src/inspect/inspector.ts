@@ -132,7 +132,6 @@ export class Inspector {
       case "follow":
         followFinished(this.#deps, query, this.#deps.clusterNow(), reply);
         return;
-      case "workers":
       case "work":
       case "groupWorkers":
       case "messageWorkers":

@@ -16,9 +16,6 @@ import type { IdleDetector } from "./idle-detector.ts";
 import type { NodePeers } from "./node-peers.ts";
 import type { ReplicaSet } from "./replica-set.ts";
 
-/** Once any group has this feature level, every member has the feature `named-fields`. */
-const NAMED_FIELDS_LEVEL = 10;
-
 /** The part of the node engine that routing reads. */
 interface RoutingNode {
   readonly backups: BackupCoordinator;
@@ -80,10 +77,6 @@ export function createNodeRouting(
         ports.buffers?.endLoan(records);
         responseBudget.release(records);
       },
-      // A reconnected peer may ask before it has reported its features, and the older form would hide a parent's state.
-      readsNamedFields: (peer) =>
-        peers.features.understands(peer, "named-fields") ||
-        [...replicas.values()].some(({ machine }) => machine.level >= NAMED_FIELDS_LEVEL),
       served: (call) => events.served(call),
     },
   );

@@ -17,7 +17,7 @@ import type { Urgency } from "../api/ports.ts";
 import type { Ticket } from "../api/ticket.ts";
 import type { Replica } from "../group/replica.ts";
 import { controlFrame, type Frame } from "../wire/frame.ts";
-import { encodePositionalResult, encodeReply } from "../wire/reply.ts";
+import { encodeReply } from "../wire/reply.ts";
 import { decodeRequest } from "../wire/request.ts";
 import type { CommandStager } from "./command-stager.ts";
 import type { MetadataBarrierDeps } from "./metadata-barrier.ts";
@@ -37,8 +37,6 @@ export interface ForwardedRequestsDeps {
   readonly stager: Pick<CommandStager, "take">;
   replica(group: GroupId): RoutedReplica | undefined;
   send(to: NodeId, frame: readonly Uint8Array[], urgency: Urgency): boolean;
-  /** Returns true if the peer is known to read the self-describing form of inspection results. */
-  readsNamedFields(peer: NodeId): boolean;
   /** Reports the completion of a forwarded request that has a call id. */
   served(call: ServedCall): void;
   /**
@@ -207,7 +205,7 @@ export class ForwardedRequests {
    */
   #reply(to: Requester, reply: EngineReply, lost: () => void = () => undefined): void {
     const { peer, serial } = to;
-    const frame = controlFrame({ kind: "reply", serial, reply: this.#encodeFor(peer, reply) });
+    const frame = controlFrame({ kind: "reply", serial, reply: encodeReply(reply) });
     // The outcome of a command must never be rejected for its size.
     const urgency = reply.kind === "outcome" ? "urgent" : urgencyOf(frame);
     const sent = (): void => {
@@ -220,11 +218,5 @@ export class ForwardedRequests {
       const rejection = controlFrame({ kind: "reply", serial, reply: encodeReply(BUSY) });
       if (!this.#deps.send(peer, rejection, "urgent")) this.#unsentReplies.set(key, to);
     }
-  }
-
-  #encodeFor(peer: NodeId, reply: EngineReply): Uint8Array {
-    if (reply.kind === "inspected" && !this.#deps.readsNamedFields(peer))
-      return encodePositionalResult(reply.result);
-    return encodeReply(reply);
   }
 }

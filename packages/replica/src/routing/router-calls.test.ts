@@ -45,7 +45,6 @@ class Bench {
   readonly served: ServedCall[] = [];
   leader: NodeId | 0 = two;
   isOpen = true;
-  peerFeatures: readonly string[] = [];
 
   constructor() {
     this.router = new Router(
@@ -60,7 +59,6 @@ class Bench {
           this.sent.push({ to, frame, urgency });
           return true;
         },
-        readsNamedFields: () => this.peerFeatures.includes("named-fields"),
         served: (call) => this.served.push(call),
         released: () => undefined,
       },
@@ -353,19 +351,6 @@ describe("a forwarded request", () => {
     bench.executed[2]?.ticket.reply(failure("THROTTLED", "later"));
     expect(bench.served[1]).toEqual({ ...call, durationMs: 0, result: "THROTTLED" });
   });
-
-  test.each([
-    [[], [9, 0]],
-    [["named-fields"], [31, 8, 1, 0, 4, ...Buffer.from("kind"), 5, 8, ...Buffer.from("no-queue")]],
-  ] as const)(
-    "a peer with the features %j gets an inspection result in its form",
-    (features, sent) => {
-      bench.peerFeatures = features;
-      forward(7);
-      bench.executed[0]?.ticket.reply({ kind: "inspected", result: { kind: "no-queue" } });
-      expect(bench.sent).toMatchObject([{ frame: { reply: Uint8Array.from(sent) } }]);
-    },
-  );
 
   test("a duplicate of a rejected request is rejected again without being executed", () => {
     for (let serial = 0; serial < 1_001; serial++) {

@@ -105,7 +105,6 @@ class Bench {
         id,
         random: new Prng(seed),
         replica: () => replica,
-        readsNamedFields: () => true,
         send: (_to, parts, urgency) => {
           if (this.accepts === "nothing") return false;
           if (this.accepts === "urgent frames" && urgency === "deferrable") return false;

@@ -1,4 +1,4 @@
-/** The codecs of the identifiers and times that several wire formats contain. */
+/** The codecs of the identifiers that several wire formats contain. */
 import type { Codec, LogIndex } from "@kqueuey/base";
 import { copied, logIndex, mapped, nonZero, raw, u48, u53 } from "@kqueuey/base";
 import { MESSAGE_ID_BYTES, type QueueId, queueId } from "@kqueuey/queue";
@@ -11,12 +11,3 @@ export const MESSAGE_ID: Codec<Uint8Array> = copied(raw(MESSAGE_ID_BYTES));
 
 /** An index of a Raft log. */
 export const LOG_INDEX: Codec<LogIndex> = mapped(u53, logIndex, Number);
-
-/** A time plus one, or 0 if there is none. `normalize` converts the time to a non-negative integer. */
-export function optionalTime(normalize: (time: number) => number): Codec<number | undefined> {
-  return mapped(
-    u48,
-    (stored) => (stored === 0 ? undefined : stored - 1),
-    (time) => (time === undefined ? 0 : normalize(time) + 1),
-  );
-}

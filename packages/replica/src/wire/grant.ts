@@ -33,7 +33,7 @@ const ENVELOPES = 128;
 const BATCH_CAPS = 0x8000;
 /** This flag is also part of the count, from feature level 9. */
 const REQUIRES_CLAIMS = 0x4000;
-/** This flag is also part of the count. Only a peer with the feature `crashed-twice` reads it. */
+/** This flag is also part of the count. */
 const CRASHED_TWICE = 0x2000;
 /** These three flags are also part of the count, from feature level 10. */
 const PARENTS = 0x1000;

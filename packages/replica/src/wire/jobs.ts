@@ -1,4 +1,4 @@
-/** The wire formats of job control: schedules, results, counts and job records. */
+/** The wire formats of job control: schedules, results and counts. */
 import type { Codec } from "@kqueuey/base";
 import {
   blob,
@@ -9,7 +9,6 @@ import {
   MALFORMED,
   mapped,
   nonZero,
-  oneOf,
   optional,
   struct,
   text,
@@ -22,17 +21,12 @@ import {
   type ChildCounts,
   decodeScheduleDefinition,
   type JobCounts,
-  type JobView,
-  PRIORITIES,
-  RESTRICTIONS,
   RESULT_STATUSES,
-  type Restriction,
   type ResultView,
   type ScheduleView,
   sequence,
 } from "@kqueuey/queue";
-import { optionalTime, QUEUE_ID } from "./field-codecs.ts";
-import { frozenStruct } from "./frozen-codecs.ts";
+import { QUEUE_ID } from "./field-codecs.ts";
 
 /** A schedule. Its definition is sent in the encoding of the Raft log. */
 export const SCHEDULE: Codec<ScheduleView> = mapped(
@@ -54,7 +48,7 @@ export const SCHEDULE: Codec<ScheduleView> = mapped(
   (schedule: ScheduleView) => schedule,
 );
 
-/** The counts of a parent. Parents need feature level 10, so they never reach a peer that cannot read them. */
+/** The counts of a parent. */
 export const CHILD_COUNTS: Codec<ChildCounts> = struct<ChildCounts>({
   total: u32,
   done: u32,
@@ -110,7 +104,7 @@ export const JOB_RESULT: Codec<ResultView> = {
   },
 };
 
-/** The first byte of a queue's job counts. Only feature level 10 has stalled parents, whose count comes last. */
+/** The first byte of a queue's job counts. The count of stalled parents comes last, if there are any. */
 const COUNTS = { absent: 0, present: 1, withStalledParents: 2 } as const;
 const COUNT_FIELDS = struct<Omit<JobCounts, "stalledParents">>({
   availableHigh: u48,
@@ -141,22 +135,3 @@ export const JOB_COUNTS: Codec<JobCounts | undefined> = {
     return { stalledParents: reader.u48(), ...counts };
   },
 };
-
-/** The job record of an inspected message. */
-export const JOB_VIEW: Codec<JobView> = frozenStruct<
-  Omit<JobView, "children" | "waitsForChildren" | "childrenChangedAt" | "hasPlace">
->({
-  priority: oneOf(PRIORITIES),
-  slot: text,
-  expiresAt: u48,
-  progress: text,
-  keepsResult: bool,
-  waitsForSlot: bool,
-  attempts: list(u8, frozenStruct({ number: u32, failedAtMs: u48, failure: text })),
-});
-
-/** The reason why a ready message cannot be leased. */
-export const RESTRICTION: Codec<Restriction> = frozenStruct<Restriction>({
-  reason: oneOf(RESTRICTIONS),
-  untilMs: optionalTime(Math.ceil),
-});

@@ -108,7 +108,6 @@ const REQUESTS: Pinned<EngineRequest> = [
     "07 19 010000000000 0200000000000000 0300",
     { kind: "inspect", query: { kind: "follow", queueId: queueId(1), after: 2, limit: 3 } },
   ],
-  ["07 1a 010000000000", { kind: "inspect", query: { kind: "workers", queueId: queueId(1) } }],
   ["07 1b", { kind: "inspect", query: { kind: "ownerHistory" } }],
   ["07 46 010000000000", { kind: "inspect", query: { kind: "work", queueId: queueId(1) } }],
   [
@@ -373,4 +372,15 @@ test("group metadata of a newer version is distinguished from malformed bytes", 
     undefined,
     undefined,
   ]);
+});
+
+test.each([
+  ["01000000", { extraPolls: 1 }],
+  ["0100016101", { workers: [{ text: "a", isName: true }] }],
+  ["010001610001000000", { workers: [{ text: "a", isName: false }], extraPolls: 1 }],
+])("a watch that ends with %s has the fields %j", (end, fields) => {
+  const watch = { kind: "watch", queueId: queueId(1), waitMs: 2, polls: 3, ...fields } as const;
+  const bytes = encodeRequest(watch);
+  expect(toHex(bytes)).toBe(`140100000000000200000003000000${end}`);
+  expect(decodeRequest(bytes)).toEqual(watch);
 });

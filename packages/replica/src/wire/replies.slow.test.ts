@@ -19,16 +19,14 @@ import { grantOf } from "../../test/sample-grants.ts";
 import type { EngineReply } from "../api/engine-request.ts";
 import type { InspectedMessage, InspectResult } from "../api/inspect-query.ts";
 import { ManualLog } from "../testing/manual-log.ts";
-import { decodeReply, encodePositionalResult, encodeReply } from "./reply.ts";
+import { decodeReply, encodeReply } from "./reply.ts";
 import { writePlainData } from "./self-describing.ts";
 
 const id16 = new Uint8Array(16).fill(7);
 const data = Uint8Array.of(5, 6);
 
-/** The replies as a peer of release 1.3.0 sends and reads them. */
 const REPLY: Codec<EngineReply> = {
-  encode: (reply) =>
-    reply.kind === "inspected" ? encodePositionalResult(reply.result) : encodeReply(reply),
+  encode: encodeReply,
   decode: (bytes) => decodeReply(new ByteReader(bytes)),
 };
 
@@ -129,152 +127,13 @@ const SEEN: InspectedMessage = {
   record: data,
   bodyLength: 70,
 };
-const PLAIN = { ...SEEN.view, untilMs: undefined, sourceQueue: undefined, failure: "" };
 const COUNTS = { available: 1, inFlight: 2, delayed: 3, sent: 4, received: 5, deleted: 6 };
-const UNKNOWN = { deadLetterQueue: undefined, ahead: 0, isAheadInGroups: false };
+const TOTAL = { ...COUNTS, oldestSecond: -7, waiting: 9 };
 
-const TOTAL = { ...COUNTS, oldestSecond: 7, waiting: 9 };
-const STATS = { kind: "stats", queues: [], found: 1, queueCount: 2, total: TOTAL } as const;
-const DETAILS = {
-  dataGroups: [groupId(1), groupId(2)],
-  expiries: [{ id: queueId(3), count: 4, lastAtMs: 5 }],
-  expired: { count: 6, lastAtMs: 7 },
-  moveSources: ["a"],
-};
-const PARTITION = {
-  parent: queueId(8),
-  id: queueId(9),
-  name: "p",
-  deadLetterQueue: 0,
-  ...TOTAL,
-} as const;
-const ACTIVITY = {
-  failed: 1,
-  workers: 2,
-  queues: [
-    { id: queueId(3), failed: 4, workers: 5, limit: undefined },
-    { id: queueId(6), failed: 7, workers: 8, limit: "group" },
-  ],
-  partitions: [{ parent: queueId(9), workers: 10, waiting: 11 }],
-} as const;
-
-const INSPECT_RESULTS: Pinned<InspectResult> = [
-  ["00", { kind: "no-queue" }],
-  ["01 000000000000 0000", { kind: "peeked", messages: [], nextAfter: undefined }],
-  [
-    `01 010000000000 0200 010000000000 03 02000000 030000000000 010000000000 010000000000
-     010000000000 010000000000 106e6f207375636820637573746f6d6572 46000000 01 020506 010000000000
-     03 02000000 030000000000 010000000000 010000000000 010000000000 010000000000
-     106e6f207375636820637573746f6d6572 46000000 00`,
-    { kind: "peeked", messages: [SEEN, { ...SEEN, record: undefined }], nextAfter: sequence(1) },
-  ],
-  [
-    "020100000000000c0000000000010300",
-    {
-      kind: "explained",
-      why: {
-        deadLetterQueue: queueId(1),
-        ahead: 12,
-        isAheadInGroups: true,
-        isNoisy: false,
-        isFull: false,
-      },
-      message: SEEN,
-      blocker: PLAIN,
-      waiting: 3,
-      lastReceiveAgoMs: 0,
-    },
-  ],
-  [
-    "02000000000000000000000000020000",
-    {
-      kind: "explained",
-      why: { ...UNKNOWN, isNoisy: true, isFull: false },
-      message: undefined,
-      blocker: undefined,
-      waiting: 0,
-      lastReceiveAgoMs: undefined,
-    },
-  ],
-  [
-    "02000000000000000000000000800500",
-    {
-      kind: "explained",
-      why: { ...UNKNOWN, isNoisy: false, isFull: false, postponements: 5 },
-      message: { ...SEEN, view: PLAIN },
-      blocker: undefined,
-      waiting: 0,
-      lastReceiveAgoMs: 9,
-    },
-  ],
-  [
-    "02000000000000000000000000040000",
-    {
-      kind: "explained",
-      why: { ...UNKNOWN, isNoisy: false, isFull: true },
-      message: { ...SEEN, view: PLAIN },
-      blocker: undefined,
-      waiting: 0,
-      lastReceiveAgoMs: 9,
-    },
-  ],
-  [
-    `03 08000000 0b000000 010000000000 020000000000 030000000000 0a0000000000 040000000000
-     050000000000 060000000000 0a000000 0200 010000000000 066f7264657273 000000000000 010000000000
-     020000000000 030000000000 010000000000 040000000000 050000000000 060000000000 07000000
-     020000000000 046c617465 010000000000 010000000000 020000000000 030000000000 000000000000
-     040000000000 050000000000 060000000000 00000000`,
-    {
-      kind: "stats",
-      queues: [
-        {
-          id: queueId(1),
-          name: "orders",
-          deadLetterQueue: 0,
-          ...COUNTS,
-          oldestSecond: 0,
-          waiting: 7,
-        },
-        {
-          id: queueId(2),
-          name: "late",
-          deadLetterQueue: queueId(1),
-          ...COUNTS,
-          oldestSecond: undefined,
-          waiting: 0,
-        },
-      ],
-      found: 8,
-      total: { ...COUNTS, oldestSecond: 9, waiting: 10 },
-      queueCount: 11,
-    },
-  ],
-  [
-    `04 01000000 02000000 010000000000 020000000000 030000000000 080000000000 040000000000
-     050000000000 060000000000 09000000 0000 0200 0100 0200 0100 030000000000 040000000000
-     050000000000 060000000000 070000000000 0100 0161`,
-    { ...STATS, details: DETAILS },
-  ],
-  [
-    `04 01000000 02000000 010000000000 020000000000 030000000000 080000000000 040000000000
-     050000000000 060000000000 09000000 0000 0200 0100 0200 0100 030000000000 040000000000
-     050000000000 060000000000 070000000000 0100 0161 02000000 01000000 080000000000 090000000000
-     0170 000000000000 010000000000 020000000000 030000000000 080000000000 040000000000
-     050000000000 060000000000 09000000`,
-    { ...STATS, details: { ...DETAILS, partitionedQueues: 2, partitions: [PARTITION] } },
-  ],
-  [
-    `11 010000000000 02000000 02000000 030000000000 040000000000 05000000 00 060000000000
-     070000000000 08000000 03 01000000 090000000000 0a000000 0b000000 03 01000000 02000000
-     010000000000 020000000000 030000000000 080000000000 040000000000 050000000000 060000000000
-     09000000 0000`,
-    { ...STATS, activity: ACTIVITY },
-  ],
-  [
-    `10 090000000000 0100 01000000 02000000 03000000 070000000000 04000000 05000000 06000000
-     08000000`,
-    { kind: "history", ageMs: 9, samples: [{ ...COUNTS, oldestMs: 7, failed: 8 }] },
-  ],
+const INSPECT_RESULTS: readonly InspectResult[] = [
+  { kind: "no-queue" },
+  { kind: "peeked", messages: [SEEN, { ...SEEN, record: undefined }], nextAfter: sequence(1) },
+  { kind: "stats", queues: [], found: 1, queueCount: 2, total: TOTAL },
 ];
 
 const ORIGINS = {
@@ -287,9 +146,7 @@ const ENTRY = { name: "orders", queueId: queueId(1), group: groupId(2), placemen
 
 const REPLIES: Pinned<EngineReply> = [
   ...OUTCOMES.map(([begins, outcome]) => [`01${begins}`, { kind: "outcome", outcome }] as const),
-  ...INSPECT_RESULTS.map(
-    ([begins, result]) => [`09${begins}`, { kind: "inspected", result }] as const,
-  ),
+  ...INSPECT_RESULTS.map((result) => ["1f08", { kind: "inspected", result }] as const),
   ["02010000000000000a00000000000100", grantOf(0, {})],
   ["02010000000000010a00000000000300", grantOf(2, { replayed: true })],
   ["02010000000000020a00000000000300", grantOf(2, ORIGINS)],
@@ -364,16 +221,6 @@ const JOB_COUNTS = {
   results: 7,
 };
 const JOB_VIEW = { ...VIEW, attributes: { ...VIEW.attributes, jobs: { maxMessages: 9 } } };
-const ATTEMPTS = [{ number: 1, failedAtMs: 2, failure: "no" }];
-const JOB = {
-  priority: "low",
-  slot: "a",
-  expiresAt: 8,
-  progress: "1/2",
-  keepsResult: true,
-  waitsForSlot: false,
-} as const;
-const SEEN_JOB = { ...SEEN, view: { ...SEEN.view, job: { ...JOB, attempts: ATTEMPTS } } };
 const RESULT = {
   status: "done",
   sequence: 2,
@@ -415,41 +262,6 @@ pin("a reply of job control", REPLY, [
   ["02010000000000000a000000000003000220", grantOf(2, { crashedTwice: Uint8Array.of(0, 1) })],
   ["1701", { kind: "described", view: JOB_VIEW }],
   ["1701", { kind: "described", view: { ...JOB_VIEW, isSealed: true }, jobCounts: JOB_COUNTS }],
-  [
-    `09 01 000000000000 0200 010000000000 83 02000000 030000000000 010000000000 010000000000
-     010000000000 010000000000 106e6f207375636820637573746f6d6572 02 0161 080000000000 03312f32 01
-     00 01 01000000 020000000000 026e6f 46000000 01 020506 010000000000 03 02000000 030000000000
-     010000000000 010000000000 010000000000 010000000000 106e6f207375636820637573746f6d6572
-     46000000 01 020506`,
-    {
-      kind: "inspected",
-      result: { kind: "peeked", messages: [SEEN_JOB, SEEN], nextAfter: undefined },
-    },
-  ],
-  [
-    `09 02 000000000000 000000000000 20 02 060000000000 00000000 000000000000 01 010000000000 83
-     02000000 030000000000 010000000000 010000000000 010000000000 010000000000
-     106e6f207375636820637573746f6d6572 02 0161 080000000000 03312f32 01 00 01 01000000
-     020000000000 026e6f 46000000 01 020506 01 010000000000 83 02000000 030000000000 010000000000
-     010000000000 010000000000 010000000000 106e6f207375636820637573746f6d6572 02 0161
-     080000000000 03312f32 01 00 01 01000000 020000000000 026e6f`,
-    {
-      kind: "inspected",
-      result: {
-        kind: "explained",
-        why: {
-          ...UNKNOWN,
-          isNoisy: false,
-          isFull: false,
-          restriction: { reason: "group-rate", untilMs: 5 },
-        },
-        message: SEEN_JOB,
-        blocker: SEEN_JOB.view,
-        waiting: 0,
-        lastReceiveAgoMs: undefined,
-      },
-    },
-  ],
   ["15 00 00", { kind: "schedules", schedules: undefined, hasMore: false }],
   ["15 00 01 0000", { kind: "schedules", schedules: [], hasMore: false }],
   [
@@ -497,83 +309,42 @@ pin("a reply of feature level 10", REPLY, [
   ],
 ]);
 
-pin("an inspection result of feature level 7", REPLY, [
-  [
-    "09 19 0100000000000000 0000 0000 01 02000000 030000000000 040000000000 050000000000",
-    {
-      kind: "inspected",
-      result: {
-        kind: "followed",
-        resumesAfter: 1,
-        records: [],
-        traces: [],
-        hasMore: true,
-        periodMs: 2,
-        startedAtMs: 3,
-        lostUntilMs: 4,
-        evicted: 5,
-      },
-    },
-  ],
-  [
-    "09 1a 0100 0161 020000000000 01 00",
-    {
-      kind: "inspected",
-      result: {
-        kind: "workers",
-        workers: [{ name: "a", lastSeenAgoMs: 2, isBusy: true }],
-        hasMore: false,
-      },
-    },
-  ],
-  [
-    "091b010000000100000000000200000000000300000000000101000000",
-    {
-      kind: "inspected",
-      result: {
-        overview: { failing: [{ id: queueId(1), failures: 2, deliveries: 3 }], ownerTotal: TOTAL },
-        ...STATS,
-      },
-    },
-  ],
-  [
-    `09 3c 010000000000 01 0100 0173 02000000 03000000 040000000000 0100 010000000000 03 02000000
-     030000000000 010000000000 010000000000 010000000000 010000000000
-     106e6f207375636820637573746f6d6572 46000000 01 020506`,
-    {
-      kind: "inspected",
-      result: {
-        kind: "exported",
-        nowMs: 1,
-        isPaused: true,
-        options: [{ slot: "s", ttlMs: 2, keepResultMs: 3 }],
-        nextAfter: sequence(4),
-        messages: [SEEN],
-      },
-    },
-  ],
-]);
+const ROW = { id: 7, published: 1, filtered: 2, delivered: 3, deadLettered: 4, dropped: 5 };
 
-pin(
-  "a self-describing inspection result",
-  { ...REPLY, encode: encodeReply },
-  INSPECT_RESULTS.map(([, result]) => ["1f08", { kind: "inspected", result }] as const),
-);
+function topicsWith(changes: Readonly<Record<string, unknown>>): object {
+  const rows = [{ ...ROW, lastDropAtMs: 6, waiting: 0, ...changes }];
+  return { kind: "topics", reports: [{ queueId: 1, nextOutboxNumber: 1, rows }] };
+}
 
-test.each([
-  { kind: "topics" },
-  { kind: "topics", reports: [{ queueId: 1, nextOutboxNumber: 1, rows: [{ id: "7" }] }] },
-  { kind: "topics", reports: "" },
-  { kind: "topics", reports: [{ queueId: 1, nextOutboxNumber: 1, rows: "" }] },
-  { kind: "results", messages: 3 },
-  { kind: "results", messages: "" },
-  { kind: "fates" },
-])("the result %j is rejected, because a task of the engine would read it", (result) => {
+function decodeResult(result: object): EngineReply | undefined {
   const writer = new ByteWriter();
   writer.u8(0x1f);
   writePlainData(writer, result);
-  expect(REPLY.decode(writer.take())).toBeUndefined();
+  return REPLY.decode(writer.take());
+}
+
+test.each([
+  { kind: "topics" },
+  { kind: "topics", reports: "" },
+  { kind: "topics", reports: [undefined] },
+  { kind: "topics", reports: [{ queueId: 1, nextOutboxNumber: 1, rows: "" }] },
+  { kind: "topics", reports: [{ queueId: 1, nextOutboxNumber: 1, rows: [7] }] },
+  { kind: "results", messages: 3 },
+  { kind: "results", messages: "" },
+  { kind: "results", messages: [{ queueId: 1 }] },
+  { kind: "fates" },
+])("the result %j is rejected, because a task of the engine would read it", (result) => {
+  expect(decodeResult(result)).toBeUndefined();
 });
+
+test.each([...Object.keys(ROW), "lastDropAtMs", "waiting"])(
+  "the counters of a topic are rejected unless %s is an integer in its range",
+  (name) => {
+    expect(decodeResult(topicsWith({ [name]: 8 }))).toBeDefined();
+    for (const value of [undefined, "8", [8], -1, 0.5, 2 ** 53, Number.NaN])
+      expect(decodeResult(topicsWith({ [name]: value }))).toBeUndefined();
+  },
+);
 
 test("a failure's reason follows its message, and is ignored if it is unknown", () => {
   const plain = { kind: "failed", code: "THROTTLED", message: "later" } as const;
@@ -589,7 +360,6 @@ test("a reply with an invalid enum value is rejected", () => {
   const outcome = { ...reserved, queueId: queueId(1), created: true, replayed: false };
   const done = { destination: undefined, perSecond: undefined, failure: "none" } as const;
   const tasks = [{ ...TASK, ...done, status: "running" as const }];
-  const result = { kind: "peeked", messages: [SEEN], nextAfter: undefined } as const;
   const entry = { ...ENTRY, state: "active", creation: undefined } as const;
   expectRejected(REPLY, { kind: "outcome", outcome: { kind: "rejected", reason: "malformed" } }, 2);
   expectRejected(REPLY, { kind: "outcome", outcome }, 14);
@@ -597,7 +367,6 @@ test("a reply with an invalid enum value is rejected", () => {
   expectRejected(REPLY, { kind: "tasks", tasks }, 20);
   expectRejected(REPLY, { kind: "found", entry }, 21);
   expectRejected(REPLY, { kind: "failed", code: "THROTTLED", message: "" }, 2, 0x58);
-  expectRejected(REPLY, { kind: "inspected", result }, 16);
 });
 
 test("a reply with too many messages, tasks or tags is rejected", () => {
@@ -617,15 +386,4 @@ test("a reply with too many messages, tasks or tags is rejected", () => {
   expect(read({ kind: "described", view: { ...VIEW, tags } })).toBeDefined();
   tags.set("tag64", "");
   expect(read({ kind: "described", view: { ...VIEW, tags } })).toBeUndefined();
-});
-test("a negative time is encoded as zero and a fractional one is rounded down", () => {
-  const total = { ...COUNTS, oldestSecond: -5, waiting: 0 };
-  const stats = { kind: "stats", queues: [], found: 0, total, queueCount: 0 } as const;
-  const result = REPLY.decode(encodePositionalResult(stats));
-  expect(result).toMatchObject({ result: { total: { oldestSecond: 0 } } });
-  const why = { ...UNKNOWN, isNoisy: false, isFull: false };
-  const nothing = { message: undefined, blocker: undefined, waiting: 0 };
-  const explained = { kind: "explained", why, ...nothing, lastReceiveAgoMs: 7.9 } as const;
-  const decoded = REPLY.decode(encodePositionalResult(explained));
-  expect(decoded).toMatchObject({ result: { lastReceiveAgoMs: 7 } });
 });

@@ -31,9 +31,8 @@ import {
   failure,
   type SentMessage,
 } from "../api/engine-request.ts";
-import type { InspectResult } from "../api/inspect-query.ts";
 import { decodeGranted, encodeGranted } from "./grant.ts";
-import { INSPECT_RESULT, POSITIONAL_RESULT } from "./inspect.ts";
+import { INSPECT_RESULT } from "./inspect.ts";
 import { JOB_COUNTS, JOB_RESULT, SCHEDULE } from "./jobs.ts";
 import { MOVE_TASKS } from "./move-tasks.ts";
 import { decodeOutcome, encodeOutcome } from "./outcome.ts";
@@ -46,11 +45,9 @@ const HAS_REPLACED = 4;
 
 const OUTCOME = 1;
 const GRANTED = 2;
-// The tag 3 belonged to a reply of release 0.6.0, and must not be reused.
+// The tags 3 and 9 belonged to replies of earlier releases, and must not be reused.
 /** A code and a message. A reason may follow. */
 const FAILED = 6;
-/** An inspection result for or from a peer without the feature `named-fields`. */
-const INSPECTED_POSITIONAL = 9;
 const SENT_EACH = 19;
 /** A grant that follows the u16 group of its partition. */
 const GRANTED_BY = 20;
@@ -103,14 +100,6 @@ export function encodeReply(reply: EngineReply): Uint8Array {
   const writer = new ByteWriter(reply.kind === "granted" ? estimateBytes(reply) : undefined);
   writeReply(writer, reply);
   return reply.kind === "granted" ? writer.view() : writer.take();
-}
-
-/** Encodes the reply to an inspection query for a peer of release 1.3.0, without the fields that it does not know. */
-export function encodePositionalResult(result: InspectResult): Uint8Array {
-  const writer = new ByteWriter();
-  writer.u8(INSPECTED_POSITIONAL);
-  POSITIONAL_RESULT.write(writer, result);
-  return writer.take();
 }
 
 /** Returns enough room for an ordinary grant and its bodies, so that the writer copies the bodies only once. */
@@ -167,11 +156,6 @@ function readReply(reader: ByteReader): EngineReply | undefined {
     case FAILED:
       reader.skip(1);
       return decodeFailure(reader);
-    case INSPECTED_POSITIONAL: {
-      reader.skip(1);
-      const result = POSITIONAL_RESULT.read(reader);
-      return result && { kind: "inspected", result };
-    }
     default:
       return REGULAR_REPLY.read(reader);
   }

@@ -3,7 +3,7 @@ import { ByteReader, ByteWriter, toHex } from "@kqueuey/base";
 import { queueId } from "@kqueuey/queue";
 import { expect, test } from "vitest";
 import type { InspectResult } from "../api/inspect-query.ts";
-import { decodeReply, encodePositionalResult, encodeReply } from "./reply.ts";
+import { decodeReply, encodeReply } from "./reply.ts";
 import { type PlainData, readPlainData, writePlainData } from "./self-describing.ts";
 
 const COUNTS = { available: 1, inFlight: 2, delayed: 3, sent: 4, received: 5, deleted: 6 };
@@ -55,20 +55,14 @@ test.each([
   expect(decode(Uint8Array.from(bytes))).toBe("malformed");
 });
 
-test("fields that no codec names reach a current peer, and leave the form of 1.3.0 unchanged", () => {
+test("fields that no codec names reach a peer", () => {
   const row = { ...ROW, newCounter: 9 };
   const result = { ...STATS, queues: [row], newRows: [{ source: "a", count: 2 }] };
   expect(decodeReply(new ByteReader(replyOf(result)))).toEqual({ kind: "inspected", result });
-  expect(encodePositionalResult(result)).toEqual(encodePositionalResult(STATS));
 });
 
 test("a reply whose result has no kind is malformed", () => {
   const [tag = 0] = replyOf(STATS);
   for (const result of [encode(undefined), encode(1), encode({}), encode({ kind: 1 })])
     expect(decodeReply(new ByteReader(Uint8Array.of(tag, ...result)))).toBeUndefined();
-});
-
-test("a long page of statistics is no larger than in the positional form", () => {
-  const page = { ...STATS, queues: Array.from({ length: 1_000 }, () => ROW) };
-  expect(replyOf(page).length).toBeLessThanOrEqual(encodePositionalResult(page).length);
 });

@@ -49,7 +49,7 @@ const MESSAGE = union<SnapshotMessage>({
   // A suspended replica asks how much memory the state needs. The receiver must have the feature `suspension`.
   query: [6, { lastIndex: u53, wantsSnapshot: bool }],
   size: [7, { bytes: u53, heapBytes: u53 }],
-  // A full follower asks for a snapshot of limited size. The receiver must have the feature `snapshot-requests`.
+  // A full follower asks for a snapshot of limited size.
   request: [8, { lastIndex: u53, bodyBytesMax: u53 }],
 });
 

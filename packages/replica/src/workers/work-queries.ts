@@ -51,8 +51,7 @@ export class WorkQueries {
     this.#deps = deps;
   }
 
-  /** A node of release 1.3.0 sends `workers` instead of `work` while it starts and does not know the level. */
-  execute(query: WorkQuery | { kind: "workers"; queueId: QueueId }): InspectResult {
+  execute(query: WorkQuery): InspectResult {
     this.#roster.estimates.advance(this.#deps.clusterNow());
     if (query.kind === "groupWorkers") return this.#groupWorkers(query.afterQueue, query.afterName);
     const { kind, queueId } = query;
@@ -60,12 +59,7 @@ export class WorkQueries {
     if (kind === "messageWorkers")
       return { kind, messages: this.#messageWorkers(queueId, query.messages) };
     const survey = this.#survey(queueId);
-    const list = this.#list(queueId, survey, "");
-    if (kind === "work") return { kind, list, work: this.#work(queueId, survey.all) };
-    const workers = list.workers
-      .slice(0, LISTED_WORKERS_MAX)
-      .map(({ name, lastSeenAgoMs, isBusy }) => ({ name, lastSeenAgoMs, isBusy }));
-    return { kind, workers, hasMore: list.isIncomplete || workers.length < list.workers.length };
+    return { kind, list: this.#list(queueId, survey, ""), work: this.#work(queueId, survey.all) };
   }
 
   metricsOf(queue: QueueId): WorkMetrics {

@@ -6,7 +6,7 @@
  *     archive        u16 count · u48 ids of partitions · u16 count · rows
  *     row            u48 id · u64 published, filtered, delivered, dead-lettered and dropped · u48 time of the last drop
  */
-import type { Codec, FieldCodecs } from "@kqueuey/base";
+import type { Codec } from "@kqueuey/base";
 import { list, struct, u16, u48, u53 } from "@kqueuey/base";
 import { SUBSCRIPTION_LIMITS } from "./subscription.ts";
 
@@ -35,8 +35,7 @@ export interface CountArchive {
   readonly rows: readonly CounterRow[];
 }
 
-/** The fields of a row. */
-export const COUNTER_ROW_FIELDS: FieldCodecs<CounterRow> = {
+const COUNTER_ROW = struct<CounterRow>({
   id: u48,
   published: u53,
   filtered: u53,
@@ -44,12 +43,12 @@ export const COUNTER_ROW_FIELDS: FieldCodecs<CounterRow> = {
   deadLettered: u53,
   dropped: u53,
   lastDropAtMs: u48,
-};
+});
 
 /** The rows of one topic. */
 export const COUNTER_ROWS: Codec<readonly CounterRow[]> = list(
   u16,
-  struct<CounterRow>(COUNTER_ROW_FIELDS),
+  COUNTER_ROW,
   SUBSCRIPTION_LIMITS.recordsPerTopic + 1,
 );
 

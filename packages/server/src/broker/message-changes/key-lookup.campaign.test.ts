@@ -246,7 +246,7 @@ test("only messages with forgotten keys count towards the limit of 10,000, unles
   bench.settle();
   expect(await cancel(bench, "absent")).toEqual({ outcome: "gone", peeks: 1 });
   expect(await cancel(bench, "moved")).toEqual({ outcome: "cancelled", peeks: 1 });
-  // A leader of release 1.3.0 replies without ranges.
+  // A leader replies without ranges if any message may have the key.
   for (const { jobs } of machines(bench))
     vi.spyOn(jobs, "unindexedRanges").mockReturnValue(undefined);
   await expect(cancel(bench, "absent")).rejects.toThrow("more than the 10000 messages");

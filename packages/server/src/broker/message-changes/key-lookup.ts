@@ -76,7 +76,6 @@ function lookUp(
     const { queueId } = holder;
     const response = await inspect(calls, context, holder, { kind: "keyed", queueId, keyHash });
     if (response.kind !== "results") throw unexpectedResponse(response, queue);
-    // A leader of release 1.3.0 reports no ranges.
     return { holder, remembered: response.messages, unindexed: response.unindexed ?? ALL_MESSAGES };
   });
   return Promise.all(lookups);

@@ -1,7 +1,4 @@
-/**
- * Reads the options of parents, children and heirs from system attributes. A node of release 1.3.0 refuses those,
- * whereas it would store an ordinary attribute and deliver the parent at once.
- */
+/** Reads the options of parents, children and heirs from system attributes. */
 import { FAN_IN_SEND_ATTRIBUTES, JOB_LIMITS, usesFanIn } from "@kqueuey/contract";
 import type { MessageAttribute } from "../../../broker/broker.ts";
 import type { JobOptions } from "../../../broker/job-types.ts";
