@@ -4,8 +4,8 @@ import { setUp } from "../testing/command-line.ts";
 
 describe("argument order", () => {
   it.each([
-    ["poll q --max 7 --json"],
-    ["--max 7 --json poll q"],
+    ["receive q --max 7 --json"],
+    ["--max 7 --json receive q"],
     ["--json poll --max=7 q"],
     ["-m7 receive --json q"],
     ["-m7 poll --json q"],
@@ -26,7 +26,7 @@ describe("argument order", () => {
   });
 
   it("an unknown option before a command is reported with that command's suggestions", async () => {
-    const { code, err } = await setUp().run("--mxa", "poll", "q");
+    const { code, err } = await setUp().run("--mxa", "receive", "q");
     expect(code).toBe(2);
     expect(err).toContain("unknown option '--mxa'\n(Did you mean --max?)");
     expect((await setUp().run("--max", "1", "recieve", "q")).err).toContain(
@@ -36,7 +36,7 @@ describe("argument order", () => {
 
   it("--help before a command shows that command's help", async () => {
     expect((await setUp().run("--help", "queue", "list")).out).toContain("queue list [options]");
-    expect((await setUp().run("help", "poll")).out).toContain("--follow");
+    expect((await setUp().run("help", "receive")).out).toContain("--follow");
   });
 
   it("-v after a command belongs to the command and does not print the version", async () => {

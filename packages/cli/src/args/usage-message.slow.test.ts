@@ -25,8 +25,8 @@ describe("usage messages", () => {
       "missing required argument 'queue'\n  Usage: kqueuey send [options] <queue> [message]",
     ],
     ["send q hello world", "unexpected argument 'world': quote text that contains spaces"],
-    ["poll q --wait 5", "--wait 5: it must have a unit, such as 500ms, 30s, 5m, 2h or 4d."],
-    ["-m 0 poll q", "--max 0: it must be a whole number from 1 to 1000."],
+    ["receive q --wait 5", "--wait 5: it must have a unit, such as 500ms, 30s, 5m, 2h or 4d."],
+    ["-m 0 receive q", "--max 0: it must be a whole number from 1 to 1000."],
     ["completion csh", "shell 'csh': allowed choices are bash, zsh, fish."],
     ["message retry q 0b5d50be", "unknown command 'retry'"],
     ["queue redrive q", "unknown command 'redrive'"],
@@ -68,12 +68,12 @@ describe("usage messages", () => {
       return (await t.run(...words)).err.split("\n")[0] ?? "";
     };
     const range = "it must be a whole number from 0 to 20000";
-    expect(await fail(`wait_ms is 60000; ${range}`, "poll", "q")).toBe(
+    expect(await fail(`wait_ms is 60000; ${range}`, "receive", "q")).toBe(
       "kqueuey: INVALID_ARGUMENT: --wait is 1m; it must be from 0s to 20s",
     );
     expect(await fail(`delayMs is 60000; ${range}`, "send", "q", "x")).toContain("--delay is 1m;");
     expect(await fail("group_id must have 1 to 128", "send", "q", "x")).toContain("--group must");
-    expect(await fail("group_id must have 1 to 128", "poll", "q")).toContain("group_id must");
+    expect(await fail("group_id must have 1 to 128", "receive", "q")).toContain("group_id must");
     const exists = "queue q exists with another value of delayMs: ensureQueue changes it";
     expect(await fail(exists, "queue", "create", "q")).toMatch(/ another value of --delay$/);
   });

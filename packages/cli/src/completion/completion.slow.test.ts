@@ -49,7 +49,7 @@ describe("completion", () => {
         throw new Error("no cluster");
       },
     });
-    expect(await t.run("complete", "fish", "--", "poll", "")).toEqual({
+    expect(await t.run("complete", "fish", "--", "receive", "")).toEqual({
       code: 0,
       out: "",
       err: "",
@@ -60,7 +60,7 @@ describe("completion", () => {
     const t = await withQueues();
     const line = "A=1 kqueuey dlq redrive 'late' --to=o";
     expect((await t.run("complete", "bash", "--", line)).out).toBe("orders\n");
-    expect((await t.run("complete", "bash", "--", "kqueuey poll ")).out).toBe("late\norders\n");
+    expect((await t.run("complete", "bash", "--", "kqueuey receive ")).out).toBe("late\norders\n");
     expect((await t.run("complete", "zsh", "--", "rece")).out).toBe("receive:receive messages\n");
     for (const shell of ["bash", "zsh", "fish"] as const) {
       expect((await t.run("completion", shell)).out).toBe(SCRIPTS[shell]);
@@ -68,9 +68,9 @@ describe("completion", () => {
   });
 
   it("the bash script passes the line up to the cursor and collects the candidates", () => {
-    const program = `kqueuey() { [[ $4 == "kqueuey poll o" ]] && printf 'one\\ntwo\\n'; }`;
+    const program = `kqueuey() { [[ $4 == "kqueuey receive o" ]] && printf 'one\\ntwo\\n'; }`;
     // biome-ignore lint/suspicious/noTemplateCurlyInString: this is bash syntax.
-    const call = 'COMP_LINE="kqueuey poll orders" COMP_POINT=14; _kqueuey; echo "${COMPREPLY[*]}"';
+    const call = 'COMP_LINE="kqueuey receive orders" COMP_POINT=14; _kqueuey; echo "${COMPREPLY[*]}"';
     const script = `${SCRIPTS.bash}\n${program}\n${call}`;
     expect(execFileSync("bash", ["-c", script], { encoding: "utf8" })).toBe("one two\n");
   });

@@ -296,8 +296,7 @@ function joinCommand(
   const notes = isLocal
     ? []
     : ["Replace HOST with the address at which peers and clients reach the new machine."];
-  // A leader of release 1.3.0 leaves out `--auth off`.
-  lines.push(...flagLines(flags.includes("--auth") ? flags : [...flags, "--auth", "off"]));
+  lines.push(...flagLines(flags));
   if (flags.some((flag) => /^--.*-(directory|file)$/.test(flag))) {
     const certificate = flags.some((flag) => flag.endsWith("-tls-directory"))
       ? ` The certificate must be the new node's own: issue it with kqueuey certs ${id}=${host}. Add --out if the cluster's ca.key is not in ./certs. For a cluster from kqueuey init, repeat this command with the new node's host instead, which writes a complete folder.`

@@ -32,7 +32,7 @@ test("export never shortens a retention that a node reports as its largest value
   await run("queue", "create", "old", "--retention", "4294967295ms");
   const { out, err } = await run("export");
   expect(out).toMatch(/\nqueues:\n {2}old:\n$/);
-  expect(err).toContain("the retention of queue old, because it is off or at least 49.7 days");
+  expect(err).toContain("the retention of queue old, because it is at least 49.7 days");
 });
 
 test("export prints a file without defaults or managed dead-letter queues", async () => {

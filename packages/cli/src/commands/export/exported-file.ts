@@ -67,10 +67,10 @@ function exportQueue(draft: Draft, queue: StoredQueue): Mapping {
     draft.omitted.push(
       `the dead-letter queue and the attempts of queue ${name}, because ${problem}`,
     );
-  // A node reports this value for every longer period, and a node of 1.3.0 also for a retention that is off.
+  // A node reports this value for every longer period.
   const isRetentionUnknown = attributes.retentionMs === LONG_MS;
   if (isRetentionUnknown)
-    draft.omitted.push(`the retention of queue ${name}, because it is off or at least 49.7 days`);
+    draft.omitted.push(`the retention of queue ${name}, because it is at least 49.7 days`);
   const schedules = Object.fromEntries(
     queue.schedules.map((each) => [each.name, exportSchedule(draft, queue, each)]),
   );

@@ -1,36 +1,25 @@
-/** Tests `kqueuey receive` and its alias `kqueuey poll`. */
+/** Tests `kqueuey receive`. */
 import { expect, test } from "vitest";
 import { setUp } from "../../testing/command-line.ts";
 
 const BINARY = new Uint8Array([0xff]);
 
-test.each(["receive", "poll"])(
-  "%s prints messages with receipts and escapes control characters",
-  async (name) => {
-    const t = setUp();
-    const queue = (await t.client("q")).queue("q");
-    const binary = await queue.send(BINARY);
-    for (let count = 0; count < 2; count++) await queue.release(await queue.receive());
-    const text = await queue.send({ body: "hi\u001b[2J", attributes: { kind: "greeting" } });
-    const { code, out } = await t.run(name, "q", "--max", "10", "--wait", "5s");
-    expect(code).toBe(0);
-    const receipts = [...out.matchAll(/^ {2}receipt {2}(\S+)$/gm)].map(
-      ([, receipt = ""]) => receipt,
-    );
-    expect(out.replaceAll(/\b(29\.9|30\.0) s left/g, "30 s left")).toBe(
-      `message ${binary.messageId}, attempt 3, 30 s left\n  receipt  ${receipts[0]}\n  /w== (base64)\n\n` +
-        `message ${text.messageId}, attempt 1, 30 s left\n` +
-        `  kind     greeting\n  receipt  ${receipts[1]}\n  hi\\u001b[2J\n\n`,
-    );
-    expect(t.spy.calls).toEqual([["receive", "q", { maxMessages: 10, waitMs: 5_000 }]]);
-    expect((await t.run("ack", "q", ...receipts)).out).toBe("deleted 2 messages\n");
-  },
-);
-
-test("poll shows the help of receive, and the command list names receive", async () => {
+test("receive prints messages with receipts and escapes control characters", async () => {
   const t = setUp();
-  expect(await t.run("poll", "--help")).toEqual(await t.run("receive", "--help"));
-  expect((await t.run("help", "--all")).out).toMatch(/^ {2}receive\b/m);
+  const queue = (await t.client("q")).queue("q");
+  const binary = await queue.send(BINARY);
+  for (let count = 0; count < 2; count++) await queue.release(await queue.receive());
+  const text = await queue.send({ body: "hi\u001b[2J", attributes: { kind: "greeting" } });
+  const { code, out } = await t.run("receive", "q", "--max", "10", "--wait", "5s");
+  expect(code).toBe(0);
+  const receipts = [...out.matchAll(/^ {2}receipt {2}(\S+)$/gm)].map(([, receipt = ""]) => receipt);
+  expect(out.replaceAll(/\b(29\.9|30\.0) s left/g, "30 s left")).toBe(
+    `message ${binary.messageId}, attempt 3, 30 s left\n  receipt  ${receipts[0]}\n  /w== (base64)\n\n` +
+      `message ${text.messageId}, attempt 1, 30 s left\n` +
+      `  kind     greeting\n  receipt  ${receipts[1]}\n  hi\\u001b[2J\n\n`,
+  );
+  expect(t.spy.calls).toEqual([["receive", "q", { maxMessages: 10, waitMs: 5_000 }]]);
+  expect((await t.run("ack", "q", ...receipts)).out).toBe("deleted 2 messages\n");
 });
 
 test("receive reports an empty queue on standard error, except with --json", async () => {

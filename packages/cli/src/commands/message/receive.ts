@@ -1,4 +1,4 @@
-/** `kqueuey receive` (also `kqueuey poll`): receives messages and prints them. */
+/** `kqueuey receive`: receives messages and prints them. */
 import type { ClusterClient, Message } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
 import type { Command } from "commander";
@@ -30,7 +30,6 @@ const FOLLOW_WAIT_MS = 20_000;
 export function addReceive(parent: Command, context: CliContext): void {
   const command = parent
     .command("receive")
-    .alias("poll")
     .summary("receive messages")
     .description(
       "Receives messages and prints them with their receipts. They stay leased until their " +
