@@ -7,7 +7,7 @@
 export const PROTOCOL_VERSION = 24;
 
 /** The oldest protocol version that this code still supports, which is that of the previous release. */
-export const PROTOCOL_VERSION_MIN = 23;
+export const PROTOCOL_VERSION_MIN = 24;
 
 /** One protocol version: what it added, and a hash of its schemas. */
 export interface ProtocolVersion {

@@ -49,7 +49,7 @@ export class Admin {
       tags: { ...options.tags },
       requestId: this.#ids.next(),
     };
-    const result = this.exchange("createQueue", request, options, overridesOf(request.attributes));
+    const result = this.exchange("createQueue", request, options);
     const { created } = await result.catch((error: unknown) => {
       throw KQueueyError.is(error) && error.code === "QUEUE_EXISTS"
         ? queueExistsError(queue, error)
@@ -111,12 +111,10 @@ export class Admin {
 
   async listQueues(options: ListQueuesOptions): Promise<QueuePage> {
     const { prefix = "", after = "", limit = 0, manageable = false, retentionMs } = options;
-    const newFeature = retentionMs === undefined ? undefined : "listing queues by retention";
     const { queues, nextAfter } = await this.exchange(
       "listQueues",
       { prefix, after, limit, manageable, retentionMs },
       options,
-      { newFeature },
     );
     return { queues, nextAfter };
   }
@@ -132,12 +130,7 @@ export class Admin {
       removeDeadLetter: changes.deadLetter === null,
       requestId: this.#ids.next(),
     };
-    await this.exchange(
-      "setQueueAttributes",
-      request,
-      options,
-      overridesOf(request.attributes),
-    ).catch((error: unknown) => {
+    await this.exchange("setQueueAttributes", request, options).catch((error: unknown) => {
       throw withScopeAdvice(error, queue, SCOPE_ADVICE);
     });
   }
@@ -238,10 +231,6 @@ export class Admin {
   ): Promise<RpcResponse<M>> {
     return this.#rpc.call(protobufCall(method, request, overrides), options);
   }
-}
-
-function overridesOf(attributes: RpcRequestInit<"createQueue">["attributes"]): CallOverrides {
-  return attributes?.retentionMs === 0 ? { newFeature: "turning the retention off" } : {};
 }
 
 /** Adds advice for users of this client to the server's QUEUE_EXISTS error. */

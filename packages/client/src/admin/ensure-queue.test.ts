@@ -1,9 +1,8 @@
 /** Tests that `ensureQueue` creates and updates queues idempotently. */
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { js } from "../../test/untyped.ts";
 import { createClient } from "../client.ts";
 import { createTestCluster } from "../testing/index.ts";
-import { Admin } from "./admin.ts";
 
 function start() {
   const cluster = createTestCluster();
@@ -29,24 +28,6 @@ test("ensureQueue creates a queue, changes attributes that differ, and otherwise
     visibilityTimeoutMs: 5_000,
     deadLetter: undefined,
   });
-});
-
-test("ensureQueue states the default burst, because nodes of release 1.3.0 have another one", async () => {
-  const exchange = vi.spyOn(Admin.prototype, "exchange");
-  onTestFinished(() => exchange.mockRestore());
-  const client = start();
-  for (const count of [100, 200]) {
-    const limit = { rate: { count } };
-    const attributes = { limit, groupLimit: limit, groupOverrides: { a: limit } };
-    await client.ensureQueue("q", { attributes });
-  }
-  const requestWith = (burst: number) => {
-    const limit = { rate: { burst } };
-    const jobs = { limit, groupLimit: limit, groupOverrides: { groups: { a: limit } } };
-    return { attributes: { jobs } };
-  };
-  const changes = exchange.mock.calls.filter(([method]) => method !== "describeQueue");
-  expect(changes.map(([, request]) => request)).toMatchObject([requestWith(5), requestWith(10)]);
 });
 
 test("among concurrent ensureQueue calls, exactly one creates the queue", async () => {

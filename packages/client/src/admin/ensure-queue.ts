@@ -17,7 +17,7 @@ import type { CreateQueueOptions, EnsuredQueue, EnsureQueueOptions } from "../ap
 import type { Timers } from "../api/transport.ts";
 import type { CallOptions } from "../api/types.ts";
 import type { Admin } from "./admin.ts";
-import { jobAttributesMessage, withExplicitBursts } from "./job-attributes.ts";
+import { jobAttributesMessage } from "./job-attributes.ts";
 
 /** The collaborators of `ensureQueue`. `timeoutMs` limits all of its steps together. */
 interface EnsureQueueDeps {
@@ -32,8 +32,7 @@ export async function ensureQueue(
   name: string,
   options: EnsureQueueOptions & Pick<CreateQueueOptions, "tags">,
 ): Promise<EnsuredQueue> {
-  const { attributes = {}, tags = {}, signal } = options;
-  const wanted = withExplicitBursts(attributes);
+  const { attributes: wanted = {}, tags = {}, signal } = options;
   const endsMs = timers.nowMs() + timeoutMs;
   const step = (): CallOptions => ({ signal, timeoutMs: Math.max(1, endsMs - timers.nowMs()) });
   let created = false;

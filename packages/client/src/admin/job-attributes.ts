@@ -11,7 +11,6 @@ import {
   type LimitSchema,
   mapScalars,
   rangeWhenOn,
-  rateWithDefaults,
   retryWithDefaults,
 } from "@kqueuey/contract";
 import type {
@@ -153,24 +152,6 @@ export function jobAttributesMessage(changes: JobAttributeChanges): AttributesMe
   };
   const isEmpty = Object.values(init).every((value) => value === undefined);
   return isEmpty ? undefined : create(JobAttributesSchema, init);
-}
-
-/**
- * Returns valid attributes with the default burst stated in every rate. A node of release 1.3.0 would choose another
- * default, which `ensureQueue` would then find to differ on every call.
- */
-export function withExplicitBursts<Changes extends JobAttributeChanges>(changes: Changes): Changes {
-  const { limit, groupLimit, groupOverrides } = changes;
-  return {
-    ...changes,
-    ...(limit && { limit: withBurst(limit) }),
-    ...(groupLimit && { groupLimit: withBurst(groupLimit) }),
-    ...(groupOverrides && { groupOverrides: mapValues(groupOverrides, withBurst) }),
-  };
-}
-
-function withBurst(limit: Limit): Limit {
-  return limit.rate === undefined ? limit : { ...limit, rate: rateWithDefaults(limit.rate) };
 }
 
 function limitInit(limit: Limit | null): MessageInitShape<typeof LimitSchema> {

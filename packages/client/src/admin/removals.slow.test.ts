@@ -74,9 +74,9 @@ test("waiting copies outlive their topic, and arrive as the description says", a
   await kq.until(async () => (await textsIn(client, "q")).length === 6, "1m");
 });
 
-test("the copies for a full queue may be dropped unless the subscription keeps them, as none does on 1.3.0", () => {
+test("the copies for an unavailable queue may be dropped unless the subscription keeps them, but never those for a full one", () => {
   const states = ["ok", "full", "unavailable", "missing"];
-  expect(states.map((state) => mayDropBacklog({ state }))).toEqual([false, true, true, true]);
+  expect(states.map((state) => mayDropBacklog({ state }))).toEqual([false, false, true, true]);
   expect(states.map((state) => mayDropBacklog({ state, keepsCopies: true }))).toEqual([
     false,
     false,

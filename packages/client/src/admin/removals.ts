@@ -175,16 +175,16 @@ async function describeUnsubscription(
 }
 
 /**
- * Whether the waiting copies of a subscription may be lost if it ends. A leader of release 1.3.0 drops those for a full
- * queue, and no subscription keeps its copies while the cluster may have such a leader. A queue in any other state than
- * `ok` may also be full.
+ * Whether the waiting copies of a subscription may be lost if it ends. Copies for a full queue always wait. An
+ * unavailable queue may turn out to forbid them, which drops them unless the subscription keeps its copies.
  */
 export function mayDropBacklog(subscription: {
   readonly state?: string | undefined;
   readonly keepsCopies?: boolean | undefined;
 }): boolean {
   const { state, keepsCopies } = subscription;
-  return state === "missing" || (state !== "ok" && keepsCopies !== true);
+  if (state === "ok" || state === "full") return false;
+  return state === "missing" || keepsCopies !== true;
 }
 
 async function describeDiscard(

@@ -31,7 +31,7 @@ import {
 import type { SocketEvents, StreamSocket, Transport } from "../api/transport.ts";
 import { SendWindow } from "./send-window.ts";
 import { SilenceDetector } from "./silence-detector.ts";
-import { UPGRADE_ADVICE, unservedLevelReason } from "./supported-nodes.ts";
+import { UPGRADE_ADVICE } from "./supported-nodes.ts";
 
 /** The interval of the liveness check. */
 const CHECK_INTERVAL_MS = 1_000;
@@ -432,12 +432,6 @@ export class Connection {
     const expected = this.#config.clusterId;
     if (expected !== undefined && welcome.clusterId !== expected) {
       this.#close(`the node belongs to cluster ${welcome.clusterId}, not to ${expected}`);
-      return;
-    }
-    // The pool tries this node again later, because a node of release 1.3.0 announces level 8 while it starts.
-    const unserved = unservedLevelReason(welcome.featureLevel);
-    if (unserved !== undefined) {
-      this.#close(unserved);
       return;
     }
     this.#state = "ready";

@@ -11,11 +11,7 @@ const INTERRUPTIONS_LEVEL = 10;
 const AWAITED_ENDS_LEVEL = 10;
 
 /** The protocol version that introduced each feature whose fields an older node would ignore. */
-const FEATURE_VERSIONS = {
-  "listing queues by retention": 24,
-  "turning the retention off": 24,
-  "parents and children": 24,
-} as const;
+const FEATURE_VERSIONS = {} as const;
 
 /** A feature that some supported nodes lack, as an error message names it. */
 export type NewFeature = keyof typeof FEATURE_VERSIONS;

@@ -30,19 +30,17 @@ import { PendingCalls } from "../async/pending-calls.ts";
 import type { RoundTripMeter } from "../async/round-trip-meter.ts";
 import { Semaphore } from "../async/semaphore.ts";
 import type { Turn } from "../async/turns.ts";
-import { FAN_IN_FEATURE } from "../producer/fan-in-options.ts";
 import { type Call, hasActiveHolder } from "../rpc/call.ts";
 import { knownOutcome } from "../rpc/known-outcome.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
 import { isRefusal, RETRYABLE_CODES } from "../rpc/running-call.ts";
 import { timeLeft, timeoutError, withDeadline } from "../rpc/with-deadline.ts";
-import {
-  type CompletionOutcome,
-  type CompletionRequest,
-  type FollowUps,
-  needsCurrentNode,
-  type ResultFields,
+import type {
+  CompletionOutcome,
+  CompletionRequest,
+  FollowUps,
+  ResultFields,
 } from "./completion.ts";
 import { HeldCompletions } from "./held-completions.ts";
 
@@ -204,7 +202,6 @@ export class CompletionBatcher {
       partitionKey: entries[0]?.group ?? 0,
       mutates: true,
       isLongPoll: false,
-      newFeature: entries.some(needsCurrentNode) ? FAN_IN_FEATURE : undefined,
       write: (writer) => encodeCompleteBatchRequest(writer, this.#queue, entries, requestId),
       read: decodeCompleteBatchResponse,
       persists: () => entries.some(hasActiveHolder),
@@ -298,7 +295,6 @@ export class CompletionBatcher {
       partitionKey: entry.group,
       mutates: true,
       isLongPoll: false,
-      newFeature: needsCurrentNode(entry) ? FAN_IN_FEATURE : undefined,
       write: (writer) => encodeCompleteRequest(writer, this.#queue, entry),
       read: decodeCompleteResponse,
       persists: () => hasActiveHolder(entry),

@@ -15,7 +15,6 @@ import { isBytes } from "../async/is-bytes.ts";
 import { noop } from "../async/noop.ts";
 import type { Turn } from "../async/turns.ts";
 import { storedReason } from "../failures/failure-text.ts";
-import { needsFanIn } from "../producer/fan-in-options.ts";
 import { type OutgoingMessage, toOutgoingMessage } from "../producer/outgoing-message.ts";
 import type { LeaseHolder } from "../rpc/call.ts";
 import { checkQueueName, checkTopicName } from "../validation/arguments.ts";
@@ -156,15 +155,6 @@ function copyAttribute({ name, type, value }: HotAttributeInput): HotAttributeIn
   if (typeof value === "string") return { name, type, value };
   const copy = Buffer.from(value);
   return { name, type, value: isBinaryType(type) ? copy : copy.toString() };
-}
-
-/** Whether a completion has a follow-up message with an option that a node of the previous release would ignore. */
-export function needsCurrentNode({ followUps }: Pick<CompletionRequest, "followUps">): boolean {
-  return followUps.some(followUpNeedsFanIn);
-}
-
-function followUpNeedsFanIn({ message }: FollowUp): boolean {
-  return needsFanIn(message);
 }
 
 /** Serialises or copies a result, because the next handler may change it. Throws if it cannot be stored. */

@@ -1,9 +1,7 @@
 /** Tests what `fanOut` and the options of parents and children refuse, before anything is stored. */
-import { describe, expect, onTestFinished, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import { POSITIVE, startJobCluster, textsIn } from "../../test/job-cluster.ts";
-import { withWelcome } from "../../test/older-transport.ts";
 import { js } from "../../test/untyped.ts";
-import { createClient } from "../client.ts";
 
 const PARENT = { queue: "q", body: "parent", key: "k" };
 const CHILD = { queue: "other", body: "child" };
@@ -68,33 +66,4 @@ describe("invalid input", () => {
     const heir = { queue: "other", message: { body: "a", inheritsParent: true } };
     await expect(queue.complete("r", { send: [heir, heir] })).rejects.toThrow(/only one follow-up/);
   });
-});
-
-test("a node of the previous release gets no parent or child, but the sends next to them", async () => {
-  const { kq, client } = await startJobCluster();
-  const transport = withWelcome(kq.transport, { featureLevel: 9, protocolVersion: 23 });
-  const older = createClient({ endpoints: kq.endpoints, transport });
-  onTestFinished(() => older.close());
-  const unsupported = { code: "UNSUPPORTED", details: { feature: "parents and children" } };
-  const queue = older.queue("q");
-  await expect(older.fanOut({ parent: PARENT, children: [CHILD] })).rejects.toMatchObject(
-    unsupported,
-  );
-  const sent = await Promise.allSettled([
-    queue.send("first"),
-    queue.send({ body: "child", parent: PLACE }),
-    queue.send({ body: "second", allowFailures: false }),
-  ]);
-  expect(sent).toMatchObject([
-    { status: "fulfilled" },
-    { reason: unsupported },
-    { status: "fulfilled" },
-  ]);
-  const [message = ""] = await queue.receive();
-  const send = [{ queue: "other", message: { body: "child", parent: PLACE } }];
-  await expect(queue.complete(message, { send })).rejects.toMatchObject(unsupported);
-  expect([await textsIn(client, "q"), await textsIn(client, "other")]).toEqual([
-    ["first", "second"],
-    [],
-  ]);
 });

@@ -54,12 +54,7 @@ function receiptCallsOf(messages: readonly Leased[]): ExitCall[] {
     const notBegun = action === "releaseUnprocessed";
     return {
       method: "Release",
-      request: { ...head, notBegun, entries: entries.map(withoutDefaults) },
+      request: { ...head, notBegun, entries },
     };
   });
-}
-
-/** A node of the previous release rejects a JSON field that it does not know, even with its default value. */
-function withoutDefaults(entry: object): object {
-  return Object.fromEntries(Object.entries(entry).filter(([, value]) => Boolean(value)));
 }

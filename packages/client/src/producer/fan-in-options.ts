@@ -19,9 +19,6 @@ import {
 } from "../validation/arguments.ts";
 import { rejectUnknownOptions } from "../validation/unknown-options.ts";
 
-/** Names these options in the error for a node of the previous release, which would ignore them. */
-export const FAN_IN_FEATURE = "parents and children";
-
 const IN_CHILD_HANDLER =
   "the handler of a child cannot send a new parent, because the child's own parent would not wait for it: " +
   "find all numbers of children in a job that is not a child, and send nested parents from there";
@@ -64,19 +61,6 @@ export function hasFanInOptions(
     parent !== undefined ||
     inheritsParent !== undefined
   );
-}
-
-/** Whether a validated message has an option that a node of the previous release would ignore. */
-export function needsFanIn({ job }: { readonly job?: HotJobOptions | undefined }): boolean {
-  return usesFanIn(job);
-}
-
-/** Whether any message of a batch has such an option. It costs no call for a message without job options. */
-export function batchNeedsFanIn(
-  messages: readonly { readonly job?: HotJobOptions | undefined }[],
-): boolean {
-  for (const { job } of messages) if (job !== undefined && usesFanIn(job)) return true;
-  return false;
 }
 
 /** Adds the fan-in options of a message to its job options. Throws INVALID_ARGUMENT. */

@@ -6,8 +6,8 @@ import {
   NewMessageSchema,
   type NewMessage as ProtobufMessage,
   toDelayFields,
+  usesFanIn,
 } from "@kqueuey/contract";
-import { needsFanIn } from "./fan-in-options.ts";
 import type { OutgoingMessage } from "./outgoing-message.ts";
 
 const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
@@ -15,7 +15,7 @@ const utf8 = new TextDecoder("utf-8", { ignoreBOM: true });
 /** Converts the validated message of a schedule or an import. Throws INVALID_ARGUMENT for a parent or a child. */
 export function toProtobufMessage(message: OutgoingMessage): ProtobufMessage {
   const { body, delayMs, traceHeader, groupId, deduplicationId, job } = message;
-  if (needsFanIn(message)) {
+  if (usesFanIn(job)) {
     const text = "a scheduled or imported message cannot be a parent or a child: use fanOut";
     throw new KQueueyError("INVALID_ARGUMENT", text);
   }

@@ -33,7 +33,6 @@ import { timeLeft, timeoutError, withDeadline } from "../rpc/with-deadline.ts";
 import { checkedLater, checkOptions, checkRange, type RulesOf } from "../validation/arguments.ts";
 import type { InvalidMessage } from "../validation/data-schema.ts";
 import { ChunkedSender, type ChunkedSenderDeps } from "./chunked-sender.ts";
-import { batchNeedsFanIn, FAN_IN_FEATURE } from "./fan-in-options.ts";
 import { readKeyedBatch } from "./keyed-batch.ts";
 import { type OutgoingMessage, type QueueTraits, toOutgoingMessage } from "./outgoing-message.ts";
 import { divideRejected } from "./rejected-batches.ts";
@@ -416,7 +415,6 @@ export class Sender {
         mutates: true,
         isLongPoll: false,
         send: batch,
-        newFeature: batchNeedsFanIn(batch.messages) ? FAN_IN_FEATURE : undefined,
         write: (writer) => {
           batch.fix();
           const { messages } = batch;

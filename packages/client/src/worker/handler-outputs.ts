@@ -18,7 +18,6 @@ import {
   type CompletionOutcome,
   encodeResult,
   FollowUps,
-  needsCurrentNode,
   omittedResult,
   type ResultFields,
 } from "../follow-ups/completion.ts";
@@ -186,9 +185,8 @@ export class HandlerOutputs {
         const outcome = this.#deps.receipts.completions.complete(request);
         const isSmall = (followUps?.bytes ?? 0) <= SMALL_OUTPUT_BYTES_MAX;
         const isAwaited = message.keepsResult && this.#deps.renewalThread !== undefined;
-        // The thread would neither keep the order of turns nor check the node's version. A result that it lacks must
-        // not wait behind the next handler.
-        const mayShare = isAwaited && isSmall && turn === undefined && !needsCurrentNode(request);
+        // The thread would not keep the order of turns. A result that it lacks must not wait behind the next handler.
+        const mayShare = isAwaited && isSmall && turn === undefined;
         const endShared = mayShare ? this.share(message, request) : undefined;
         const keepsSlot = isAwaited && endShared === undefined && !message.isResultOptional;
         if (attempt === 1 && isSmall && !keepsSlot) slots.freeSlot(handler);
