@@ -4,7 +4,7 @@
  */
 
 /** The protocol version that this code implements. */
-export const PROTOCOL_VERSION = 24;
+export const PROTOCOL_VERSION = 25;
 
 /** The oldest protocol version that this code still supports, which is that of the previous release. */
 export const PROTOCOL_VERSION_MIN = 24;
@@ -156,5 +156,10 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
       "drained nodes and the scope of the access key in the status, " +
       "the removal of LookService, parents and children, " +
       "whether other messages wait for the end of received ones, the request id of CompleteBatch.",
+  },
+  {
+    version: 25,
+    schemas: "7e0758f4f7c32ca7",
+    summary: "Findings.",
   },
 ];
