@@ -5,23 +5,23 @@ import { join } from "node:path";
 /** The period for which the kernel grants a quota. */
 export const QUOTA_PERIOD_MS = 100;
 
-const QUOTA = { cores: 0.12, periodMicros: QUOTA_PERIOD_MS * 1_000 };
+const PERIOD_MICROS = QUOTA_PERIOD_MS * 1_000;
 const ROOT = "/sys/fs/cgroup";
 const REMOVE_ATTEMPTS = 250;
 const REMOVE_RETRY_MS = 20;
 
-/** A new cgroup with the quota of one node. The caller must call `remove` after the process in it has been killed. */
+/** A new cgroup with the quota of one process. The caller must call `remove` after the process in it has been killed. */
 export class CpuQuota {
   readonly #folder: string;
 
-  constructor(parent: string, node: number) {
-    this.#folder = join(parent, `kqueuey-bench-${process.pid}-${node}`);
+  constructor(parent: string, pid: number, cores: number) {
+    this.#folder = join(parent, `kqueuey-bench-${process.pid}-${pid}`);
     mkdirSync(this.#folder);
-    const micros = Math.round(QUOTA.cores * QUOTA.periodMicros);
+    const micros = Math.round(cores * PERIOD_MICROS);
     try {
-      if (this.#has("cpu.max")) this.#write("cpu.max", `${micros} ${QUOTA.periodMicros}`);
+      if (this.#has("cpu.max")) this.#write("cpu.max", `${micros} ${PERIOD_MICROS}`);
       else if (this.#has("cpu.cfs_quota_us")) {
-        this.#write("cpu.cfs_period_us", QUOTA.periodMicros);
+        this.#write("cpu.cfs_period_us", PERIOD_MICROS);
         this.#write("cpu.cfs_quota_us", micros);
       } else throw new Error(`the cpu controller is not enabled for the children of ${parent}`);
     } catch (error) {

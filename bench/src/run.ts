@@ -12,6 +12,9 @@ import type { Sample } from "./results.ts";
 import { Subject } from "./subject.ts";
 import type { StartOptions, System } from "./systems/system.ts";
 
+/** The CPU quota of a node. Nine such nodes and their load process fit on two cores. */
+const NODE_QUOTA_CORES = 0.12;
+
 /** How long each case is measured on each system. */
 export interface Timing {
   readonly warmUpSeconds: number;
@@ -85,12 +88,12 @@ export class Run {
     return subjects;
   }
 
-  /** Creates a CPU quota for each server, by its process id. A quota applies once the caller has added the process. */
-  createQuotas({ running }: Subject): ReadonlyMap<number, CpuQuota> {
+  /** Creates a CPU quota for each process, by its id. A quota applies once the caller has added the process. */
+  createQuotas(pids: readonly number[], cores = NODE_QUOTA_CORES): ReadonlyMap<number, CpuQuota> {
     const quotas = new Map<number, CpuQuota>();
-    for (const pid of running.pids) {
+    for (const pid of pids) {
       try {
-        const quota = new CpuQuota(this.settings.cgroup ?? ownCgroup(), pid);
+        const quota = new CpuQuota(this.settings.cgroup ?? ownCgroup(), pid, cores);
         this.afterStop(() => quota.remove());
         quotas.set(pid, quota);
       } catch (cause) {

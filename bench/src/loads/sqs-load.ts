@@ -32,12 +32,13 @@ export class SqsLoad {
   /** Starts cycles for `ms` milliseconds. The rate includes the time to connect and to complete the last cycle. */
   async run(spec: SqsSpec, ms: number): Promise<Measurements> {
     this.#counts = { operations: 0, failedCalls: 0, emptyReceives: 0 };
-    const startedMs = performance.now();
+    const [startedMs, loop] = [performance.now(), performance.eventLoopUtilization()];
     await Promise.all(
       Array.from({ length: spec.callers }, (_, caller) => this.#callUntil(startedMs + ms, caller)),
     );
     const perSecond = (this.#counts.operations * 1_000) / (performance.now() - startedMs);
-    return { perSecond, ...this.#counts };
+    const loadPercent = 100 * performance.eventLoopUtilization(loop).utilization;
+    return { perSecond, loadPercent, ...this.#counts };
   }
 
   async #callUntil(endMs: number, caller: number): Promise<void> {

@@ -85,7 +85,7 @@ async function sampleNativeSends(run: Run, system: System, factor: number): Prom
   const bystander = await run.start(system, { nodes: 1, edges: 0, hasProbeListener: true });
   // The senders keep Node's default heap settings, because their memory is a result.
   const senders = bystander.addLoadProcess([]);
-  const quotas = run.createQuotas(senders);
+  const quotas = run.createQuotas(senders.running.pids);
   await bystander.apply({ kind: "store-bystander-jobs" }, ms);
   await senders.apply({ kind: "create-overloaded-queues" }, 0);
   await senders.apply({ kind: "native-capacity" }, warmUpSeconds * 1_000);
@@ -110,7 +110,7 @@ async function sampleSqsSends(run: Run, system: System, factor: number): Promise
   // This case measures how a node refuses sends, so every version must accept all connections.
   const flags = ["--connections-max", String(CONNECTIONS)];
   const subject = await run.start(system, { edges: 0, flags, hasProbeListener: true });
-  const quotas = run.createQuotas(subject);
+  const quotas = run.createQuotas(subject.running.pids);
   await subject.apply(
     { kind: "connect-senders", connections: run.scaled(CONNECTIONS) },
     CONNECT_TIMEOUT_MS,

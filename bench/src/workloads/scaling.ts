@@ -90,7 +90,7 @@ async function prepare(
     await balanceGroups(subject);
   }
   const leaders = await countLeaders(subject, load);
-  return { subject, quotas: run.createQuotas(subject), title, load, leaders, disk };
+  return { subject, quotas: run.createQuotas(subject.running.pids), title, load, leaders, disk };
 }
 
 function throttledSeries({ subject, quotas, title, load, leaders, disk }: ScalingCase): Series {

@@ -9,6 +9,7 @@ import { measureManyWorkers } from "./many-workers.ts";
 import { measureOverload, OVERLOADS } from "./overload.ts";
 import { measureRestart } from "./restart.ts";
 import { LARGER_CLUSTERS, measureScaling } from "./scaling.ts";
+import { measureSqsEdges } from "./sqs-edges.ts";
 import { measureStartup, STARTS } from "./startup.ts";
 
 const QUEUE_PEERS = ["rabbitmq", "nats", "bullmq"];
@@ -62,6 +63,21 @@ export const WORKLOADS: readonly Workload[] = [
     metrics: { perSecond: "Throughput, calls/s", failedCalls: "Failed calls", ...TOTAL_MEMORY },
     timing: { warmUpSeconds: 60, samples: 10, seconds: 1 },
     measure: (run) => compareSqs(run, { kind: "sqs", callers: 64 }),
+  },
+  {
+    name: "sqs-edges",
+    title: "the load of `sqs` on one node, and 0.25 cores per process",
+    peers: [],
+    metrics: {
+      perSecond: "Throughput, calls/s",
+      failedCalls: "Failed calls",
+      mainMicros: "Main process CPU, µs per call",
+      serverMicros: "Server CPU, µs per call",
+      ...QUOTA,
+    },
+    caseRatio: "Relative to no edges",
+    timing: { warmUpSeconds: 60, samples: 5, seconds: 5 },
+    measure: measureSqsEdges,
   },
   {
     name: "features",
