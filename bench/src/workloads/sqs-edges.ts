@@ -1,6 +1,7 @@
 /**
  * Measures the workload `sqs-edges`. Edges need idle cores, so the main process of a node and each of its edges get an
- * equal CPU quota, which stands for one core. The warm-up runs without the quota, under which it would take much longer.
+ * equal CPU quota, which stands for one core.
+ * The warm-up runs without the quota, under which it would take much longer.
  */
 import { startedEdges } from "../../../test/system/harness/log-events.ts";
 import { type CpuQuota, QUOTA_PERIOD_MS } from "../cpu-quota.ts";
