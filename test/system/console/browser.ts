@@ -16,11 +16,12 @@ export const browserPath: string | undefined =
 /** The reason reported for skipped browser tests. */
 export const NO_BROWSER = "Chromium is not installed: run apt-get install chromium";
 
-/** Launches headless Chromium. */
-export async function openBrowser(): Promise<Browser> {
+/** Launches headless Chromium. Playwright cannot follow a page that `hasBackForwardCache` lets the browser restore. */
+export async function openBrowser({ hasBackForwardCache = false } = {}): Promise<Browser> {
   if (browserPath === undefined) throw new Error(NO_BROWSER);
   return await chromium.launch({
     executablePath: browserPath,
+    ignoreDefaultArgs: hasBackForwardCache ? ["--disable-back-forward-cache"] : [],
     // Chromium's sandbox needs user namespaces, which root in a container does not have.
     // Without a GPU, Chromium would emulate one, which takes more CPU time than drawing in software.
     args: [

@@ -22,6 +22,7 @@ const RIGHTS = {
   tenant: '"send:shop-*"',
   owner: '"manage:shop-*", "inspect:shop-*"',
   intern: "watch",
+  contractor: "all",
 };
 const UNKNOWN = "The outcome is unknown";
 const GONE = "Queue not found";
@@ -107,6 +108,43 @@ describe("restricted access keys", () => {
     await cluster.leader();
     await signIn(page, "ops ", `${SECRET} `);
     await button(page, "Sign out").waitFor();
+  });
+
+  test("the charts keep no figures of a revoked key when another key signs in", async () => {
+    await createQueue("salaries", 7);
+    const page = await open("", { keyId: "contractor" });
+    const chart = page.locator(".chart", { hasText: "In flight" });
+    const figure = chart.locator(".legend__value").first();
+    await until(async () => Number(await figure.textContent()) >= 7, { what: "the totals" });
+    writeKeys(cluster.folder, "contractor");
+    cluster.program(1).signal("SIGHUP");
+    await page.getByText("Your access key is no longer valid.").waitFor();
+    await signIn(page, "owner", SECRET);
+    await button(page, "Sign out").waitFor();
+    await until(async () => (await figure.textContent()) === "0", { what: "the key's totals" });
+    // The legend shows the sample under the pointer, and the oldest sample is at the left edge.
+    await chart.locator(".u-over").hover({ position: { x: 1, y: 20 } });
+    await page.evaluate("new Promise((done) => requestAnimationFrame(() => setTimeout(done)))");
+    expect(await figure.textContent()).toBe("0");
+  });
+
+  test("after a sign-out, the Back button restores no page that is still signed in", async () => {
+    const caching = await openBrowser({ hasBackForwardCache: true });
+    onTestFinished(() => caching.close());
+    const { page } = await visit(caching, `${cluster.url(1)}/console/schedules`);
+    await signIn(page, "ops", SECRET);
+    await button(page, "Sign out").waitFor();
+    await page.goto(`${cluster.url(1)}/console/queues`);
+    await button(page, "Sign out").click();
+    await button(page, "Sign in").waitFor();
+    const session = await page.context().newCDPSession(page);
+    await page.evaluate("history.back()");
+    const expression = "location.pathname + document.body.innerText";
+    const shown = async () =>
+      /^\/console\/schedules.*Sign (in|out)/s.exec(
+        String((await session.send("Runtime.evaluate", { expression })).result.value),
+      )?.[1];
+    expect(await until(shown, { what: "the earlier page" })).toBe("in");
   });
 });
 

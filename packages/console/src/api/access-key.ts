@@ -11,6 +11,12 @@ const STORAGE_KEY = "kqueuey.accessKey";
 export function createAccessKeyStore(): Store<AccessKey | undefined> {
   const store = createStore(read());
   store.subscribe(() => write(store.get()));
+  // The Back button can restore an earlier page of the tab from memory, with its key and all that it had loaded.
+  globalThis.window?.addEventListener("pageshow", ({ persisted }) => {
+    if (!persisted || JSON.stringify(read()) === JSON.stringify(store.get())) return;
+    document.body.replaceChildren();
+    location.reload();
+  });
   return store;
 }
 

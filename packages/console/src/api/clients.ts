@@ -35,11 +35,15 @@ const TIMEOUT_MS = 15_000;
 /** Call options for streams, which have no deadline. */
 export const NO_TIMEOUT = { timeoutMs: 0 };
 
+/** Whether any call has succeeded since the page was loaded, so that the page's memory may hold the cluster's data. */
+let hasLoadedData = false;
+
 const authenticate: Interceptor = (next) => async (request) => {
   const key = accessKey.get();
   if (key !== undefined) request.header.set("authorization", authorizationOf(key));
   try {
     const response = await next(request);
+    hasLoadedData = true;
     recordConnection("open");
     return response;
   } catch (error) {
@@ -67,12 +71,17 @@ export function recordConnection(state: ConnectionState): void {
   if (connectionState.get() !== "wants-key") connectionState.set(state);
 }
 
-/** Keeps `key` for all later calls, once the node has accepted it. Otherwise rejects with the error of the call. */
+/**
+ * Keeps `key` for all later calls, once the node has accepted it. Otherwise rejects with the error of the call. A page
+ * that has loaded data with another key, or with none, is reloaded, so that no cache has to know whose data it holds.
+ */
 export async function signIn(key: AccessKey): Promise<void> {
+  const hasOthersData = hasLoadedData;
   keyRejection.set(undefined);
   await clusterApi.status({}, { headers: { authorization: authorizationOf(key) } });
   accessKey.set(key);
-  connectionState.set("open");
+  if (hasOthersData) location.reload();
+  else connectionState.set("open");
 }
 
 /** Returns why the node has rejected an access key, given its error. */
