@@ -1,12 +1,12 @@
 /**
  * Schedules the large frames to one peer. Each frame belongs to a *flow*, whose frames keep their order. The flows take
- * turns in sending one fragment while the send window is open. A small frame needs no room in the window.
+ * turns in sending one fragment while the congestion window is open. A small frame needs no room in the window.
  */
 import type { BufferPool } from "@kqueuey/base";
 import type { Channel } from "../api/ports.ts";
 import { type Destination, encodeLinkFrame, PAYLOAD_FOLLOWS } from "../wire/link-message.ts";
 import { type Chunks, equalChunks, lengthOf, sliceChunks } from "./chunks.ts";
-import { SendWindow } from "./send-window.ts";
+import { CongestionWindow } from "./congestion-window.ts";
 
 /** The newest probe is repeated after this long, because it or its echo may have been lost. */
 const PROBE_AGAIN_MS = 500;
@@ -39,7 +39,7 @@ export interface Transmission {
 
 /** The sending end of one connection. */
 export class LinkSender {
-  readonly window: SendWindow;
+  readonly window: CongestionWindow;
   readonly #deps: LinkSenderDeps;
   /** The flows that have frames, in the order of their next turns. */
   readonly #flows = new Map<string, Transmission[]>();
@@ -51,7 +51,7 @@ export class LinkSender {
 
   constructor(deps: LinkSenderDeps) {
     this.#deps = deps;
-    this.window = new SendWindow(deps.fragmentBytesMin);
+    this.window = new CongestionWindow(deps.fragmentBytesMin);
   }
 
   /** The size of the frames that have not been sent completely. Staged commands have their own limit. */

@@ -5,9 +5,9 @@ import { controlFrame, raftFrame } from "../wire/frame.ts";
 import { decodeLinkFrame, encodeLinkFrame, type LinkMessage } from "../wire/link-message.ts";
 import { encodeRaftMessage } from "../wire/raft-message.ts";
 import { type Chunks, lengthOf } from "./chunks.ts";
+import { CongestionWindow } from "./congestion-window.ts";
 import { UNUSED_MS_MAX } from "./link-receiver.ts";
 import { PeerLinks } from "./peer-links.ts";
-import { SendWindow } from "./send-window.ts";
 
 const PEER = nodeId(2);
 const GROUP = groupId(1);
@@ -138,7 +138,7 @@ describe("PeerLinks", () => {
   });
 });
 
-describe("SendWindow", () => {
+describe("CongestionWindow", () => {
   test.each([
     { own: 0, peer: 0, isFast: false },
     { own: 400, peer: 0, isFast: true },
@@ -146,7 +146,7 @@ describe("SendWindow", () => {
   ])(
     "a late probe ends a link's fast state only if no process stalled: %j",
     ({ own, peer, isFast }) => {
-      const window = new SendWindow(8_192);
+      const window = new CongestionWindow(8_192);
       window.sent(1_000_000, 1, 0);
       window.echoed({ id: 1, arrivedMs: 1, stallMs: 0 }, 2, 0);
       window.sent(1_000_000, 2, 10);
@@ -157,7 +157,7 @@ describe("SendWindow", () => {
   );
 
   test("a busy peer that confirms everything late but at once does not make a fast link count as slow", () => {
-    const window = new SendWindow(8_192);
+    const window = new CongestionWindow(8_192);
     let id = 0;
     for (let round = 0; round < 12 && !window.isFast; round++) {
       const sentMs = 50 * round;

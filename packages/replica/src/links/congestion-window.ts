@@ -34,7 +34,7 @@ interface Probe {
 }
 
 /** Decides how many bytes of large frames may be in flight to a peer. */
-export class SendWindow {
+export class CongestionWindow {
   readonly #fragmentBytesMin: number;
   readonly #probes: Probe[] = [];
   #bytes: number;
