@@ -35,7 +35,7 @@ export const PLANTED_REGRESSIONS: readonly PlantedRegression[] = [
     figure: FIGURE.refusals,
     patches: [
       {
-        file: "client/dist/connections/send-window.js",
+        file: "client/dist/connections/window-size.js",
         find: "sharesWrites ? SHARED_WRITE.queueing * unloadedMs : 0",
         replace: "0",
       },

@@ -148,9 +148,9 @@ test("a long backlog trims requests only after one has timed out, and only until
   const { timers, window, sent, neededMs, enter, fill, serve } = start();
   const last = Array.from({ length: 60 }, (_, flow) => enter(String(flow))).slice(-1);
   await serve(10, 200);
-  expect(window.isCongested).toBe(false);
+  expect(window.state.kind).toBe("open");
   await serve(30, 200);
-  expect(window.isCongested).toBe(true);
+  expect(window.state.kind).toBe("congested");
   expect(new Set(neededMs)).toEqual(new Set([0]));
   for (const ticket of last) {
     window.expire(ticket);
@@ -173,9 +173,9 @@ test("an outage is no congestion, and neither is the time right after it", async
   const { timers, window, fill, serve } = start();
   for (let flow = 0; flow < 200; flow++) fill(String(flow), 4);
   await serve(40, 200);
-  expect(window.isCongested).toBe(true);
+  expect(window.state.kind).toBe("congested");
   await timers.advance(20_000);
-  expect(window.isCongested).toBe(false);
+  expect(window.state.kind).toBe("open");
   await serve(5, 200);
-  expect(window.isCongested).toBe(false);
+  expect(window.state.kind).toBe("open");
 });

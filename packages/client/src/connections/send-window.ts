@@ -5,39 +5,23 @@
  * - A *flow* is the requests for one queue, topic or partition. Requests start in the order of their arrival, with two
  *   exceptions for a flow that has no waiting request. Its small requests do not use the window at all, and a larger
  *   one may pass the others. Only every second start passes, because many quiet flows could starve a bulk load.
- * - A node *shares writes* if it has recently confirmed two requests together. A request that arrives during a write
- *   then waits for that write however small the window is, so the window tolerates longer responses. If the node
- *   confirms one request at a time instead, as it does behind a slow link, a larger window would gain nothing.
- * - A request is *stalled* if it takes much longer than recent ones did, as it does in a Raft group without a quorum.
- *   The bytes of a flow with a stalled request count only against such flows, and do not delay the others.
- * - The window is *congested* once requests have waited for several seconds, while the node kept confirming others. It
- *   is *overloaded* once a send has then timed out or been refused, and until requests no longer wait. A pause of the
- *   node therefore ends a congestion, but no overload. A burst that is stored in time never gets that far.
+ * - A request is *stalled* if its response is overdue, as it is in a Raft group without a quorum. The bytes of a flow
+ *   with a stalled request count only against such flows, and do not delay the others.
+ *
+ * This file orders the requests, and turns what happens to them into the events of the overload state. Read
+ * `overload-state.ts` for the states and for the sends that they refuse, and `window-size.ts` for the size.
  */
 import type { Timers } from "../api/transport.ts";
+import { nextState, OPEN, type OverloadEvent, type OverloadState } from "./overload-state.ts";
+import { type SentRequest, WindowSize } from "./window-size.ts";
 
-/** The last request that starts may exceed the window. */
-const WINDOW_BYTES = { min: 2 ** 18, first: 4 * 2 ** 20, max: 64 * 2 ** 20 };
 /** The limit on calls in flight bounds the bytes of the requests of up to this size. */
 const SMALL_REQUEST_BYTES = 16 * 2 ** 10;
-/** The window grows while responses take at most this much longer than they do without load, and otherwise shrinks. */
-const QUEUEING_MS_MAX = 200;
-/** These limits are multiples of the response time without load. */
-const SHARED_WRITE = {
-  /** Two requests were confirmed together if their responses are less than this far apart. */
-  gap: 0.1,
-  /** For this long after that, the node is known to share writes. */
-  memory: 10,
-  /** Meanwhile this replaces `QUEUEING_MS_MAX`, if it is longer. */
-  queueing: 2,
-};
-/** A request is stalled after twice the recent response time and this margin. */
-const STALL_MARGIN_MS = 250;
 const STALL_CHECK_MS = 100;
-/** A node, too, treats a backlog as a burst for this long. */
-const CONGESTED_AFTER_MS = 5_000;
-/** A backlog has ended if nothing has waited for this long. A sender hands over only a few batches at a time. */
-const BACKLOG_GAP_MS = 1_000;
+/** The window is idle if nothing has waited for this long. A sender hands over only a few batches at a time. */
+const IDLE_AFTER_MS = 1_000;
+/** In an overload, a send is late if it has less than this multiple of the recent response time left. */
+const LATE_RESPONSE_TIMES = 2;
 
 /** What the window needs to know about a request. */
 export interface WindowRequest {
@@ -52,7 +36,7 @@ export interface WindowRequest {
 }
 
 /** The place of one request in a window. Only that window changes it. */
-export interface WindowTicket {
+export interface WindowTicket extends SentRequest {
   readonly window: SendWindow;
   readonly request: WindowRequest;
   readonly flow: Flow;
@@ -62,10 +46,9 @@ export interface WindowTicket {
   /** The size that is counted in the window. If `trim` has left nothing to send, `start` must leave at once. */
   bytes: number;
   sentMs: number;
-  stallsAtMs: number;
+  overdueAtMs: number;
   /** Whether the flow had no other request when this one arrived. */
   readonly isQuiet: boolean;
-  /** Whether the request was sent alone or through the smallest window, so that its own backlog did not delay it. */
   showsUnloadedTime: boolean;
 }
 
@@ -84,21 +67,14 @@ export class SendWindow {
   /** The oldest ticket is first. */
   readonly #waiting = new Set<WindowTicket>();
   readonly #sent = new Set<WindowTicket>();
-  #limitBytes = WINDOW_BYTES.first;
+  readonly #size = new WindowSize();
+  /** The state after the last event. Read `state` instead, which also accounts for the time since then. */
+  #state = OPEN;
   #sentBytes = 0;
   /** The part of `#sentBytes` that belongs to flows with a stalled request. */
   #stalledBytes = 0;
-  /** The recent response time. It rises at once and falls slowly. */
-  #responseMs = 0;
-  #unloadedResponseMs = Number.POSITIVE_INFINITY;
-  #confirmedMs = Number.NEGATIVE_INFINITY;
-  /** When two requests were last confirmed together. */
-  #sharedWriteMs = Number.NEGATIVE_INFINITY;
-  /** The first confirmation since which a flow without a stalled request has been waiting all the time. */
-  #backlogSinceMs = Number.POSITIVE_INFINITY;
   /** When a request was last seen waiting. */
   #waitedMs = 0;
-  #isOverloaded = false;
   #isAdmitting = false;
   #mayPass = true;
   #cancelCheck: (() => void) | undefined;
@@ -108,34 +84,19 @@ export class SendWindow {
     this.#hasUnsentBytes = hasUnsentBytes;
   }
 
-  get isCongested(): boolean {
-    if (this.#isOverloaded) return true;
-    return this.#confirmedMs - this.#backlogSinceMs >= CONGESTED_AFTER_MS && !this.#isSilent;
+  /** The overload state. Two events are the mere passing of time, so they need no timer and are applied here. */
+  get state(): OverloadState {
+    const state = this.#state;
+    if (state === OPEN) return state;
+    const nowMs = this.#timers.nowMs();
+    if (this.#waiting.size === 0 && nowMs - this.#waitedMs >= IDLE_AFTER_MS)
+      return nextState(state, "idle", nowMs);
+    return this.#size.isSilent(nowMs) ? nextState(state, "outage", nowMs) : state;
   }
 
-  /** Must be called for a send that cannot be stored in time. Returns whether an overload is the cause. */
-  detectOverload(): boolean {
-    this.#forgetEndedBacklog();
-    this.#isOverloaded = this.isCongested;
-    return this.#isOverloaded;
-  }
-
-  get #isSilent(): boolean {
-    return this.#timers.nowMs() - this.#confirmedMs > this.#stallMs;
-  }
-
-  /** The response time above which the window is too large. */
-  get #responseMsMax(): number {
-    const unloadedMs = this.#unloadedResponseMs;
-    const sharesWrites =
-      this.#timers.nowMs() - this.#sharedWriteMs < SHARED_WRITE.memory * unloadedMs;
-    return (
-      unloadedMs + Math.max(QUEUEING_MS_MAX, sharesWrites ? SHARED_WRITE.queueing * unloadedMs : 0)
-    );
-  }
-
-  get #stallMs(): number {
-    return 2 * this.#responseMs + STALL_MARGIN_MS;
+  /** Applies an event to the overload state. */
+  record(event: OverloadEvent): void {
+    this.#state = nextState(this.state, event, this.#timers.nowMs());
   }
 
   /**
@@ -146,7 +107,8 @@ export class SendWindow {
     const { bytes } = request;
     const flow = this.#flows.get(request.flow) ?? newFlow();
     if (bytes <= SMALL_REQUEST_BYTES && flow.waitingRequests === 0) return undefined;
-    this.#forgetEndedBacklog();
+    // This request may end an idle period, which must have its effect first.
+    this.#state = this.state;
     this.#flows.set(request.flow, flow);
     const ticket: WindowTicket = {
       window: this,
@@ -157,12 +119,12 @@ export class SendWindow {
       state: "waiting",
       bytes,
       sentMs: 0,
-      stallsAtMs: 0,
+      overdueAtMs: 0,
       isQuiet: flow.waitingRequests === 0 && flow.sentBytes === 0,
       showsUnloadedTime: false,
     };
     if (flow.waitingRequests === 0 && !this.#isAdmitting && this.#fits(flow)) {
-      if (this.#isOverloaded) ticket.bytes = this.#trim(ticket);
+      if (this.#state.kind === "overloaded") ticket.bytes = this.#trim(ticket);
       this.#send(ticket);
     } else {
       this.#waiting.add(ticket);
@@ -173,33 +135,22 @@ export class SendWindow {
   }
 
   /** Records that the node has answered a request with its results. */
-  confirm({ sentMs, stallsAtMs, showsUnloadedTime, bytes }: WindowTicket): void {
+  confirm(ticket: WindowTicket): void {
+    // This response may end a silence, which must have its effect first.
+    this.#state = this.state;
+    const hasBacklog = this.#waiting.size > 0;
+    if (hasBacklog) this.record("backlog");
+    const growth = this.#state.kind === "open" ? "quick" : "slow";
     const nowMs = this.#timers.nowMs();
-    const tookMs = nowMs - sentMs;
-    if (this.#isSilent) this.#backlogSinceMs = Number.POSITIVE_INFINITY;
-    if (nowMs - this.#confirmedMs < SHARED_WRITE.gap * this.#unloadedResponseMs)
-      this.#sharedWriteMs = nowMs;
-    this.#confirmedMs = nowMs;
-    // The length of an outage says nothing about the node's speed.
-    this.#responseMs = Math.max(Math.min(tookMs, stallsAtMs - sentMs), this.#responseMs * 0.98);
-    if (showsUnloadedTime || tookMs < this.#unloadedResponseMs) this.#unloadedResponseMs = tookMs;
-    if (tookMs > this.#responseMsMax) {
-      const usedBytes = Math.min(this.#limitBytes, this.#sentBytes);
-      this.#limitBytes = Math.max(WINDOW_BYTES.min, usedBytes - bytes / 2);
-    } else if (this.#waiting.size > 0) {
-      // A congested window grows slowly, because each overshoot delays the calls of all other clients.
-      const addedBytes = this.isCongested ? bytes / 4 : bytes;
-      this.#limitBytes = Math.min(WINDOW_BYTES.max, this.#limitBytes + addedBytes);
-    }
-    if (this.#waiting.size > 0) this.#backlogSinceMs = Math.min(this.#backlogSinceMs, nowMs);
+    this.#size.recordResponse(ticket, nowMs, this.#sentBytes, hasBacklog ? growth : "none");
   }
 
   /** Records that the call of a request has timed out. */
   expire(ticket: WindowTicket): void {
     if (ticket.flow.stalledRequests > 0) return;
     // A timeout that is shorter than the response time would also have ended without a backlog.
-    const hasWaited = this.#timers.nowMs() - ticket.enteredMs >= this.#responseMs;
-    if (hasWaited) this.detectOverload();
+    const hasWaited = this.#timers.nowMs() - ticket.enteredMs >= this.#size.responseMs;
+    if (hasWaited) this.record("timeout");
     if (ticket.state === "waiting") this.#trim(ticket);
   }
 
@@ -213,21 +164,15 @@ export class SendWindow {
     if (this.#cancelCheck !== undefined) this.#admit();
   }
 
-  #forgetEndedBacklog(): void {
-    if (this.#waiting.size > 0 || this.#timers.nowMs() - this.#waitedMs < BACKLOG_GAP_MS) return;
-    this.#backlogSinceMs = Number.POSITIVE_INFINITY;
-    this.#isOverloaded = false;
-  }
-
   #fits({ stalledRequests }: Flow): boolean {
-    return this.#sentBytes - (stalledRequests > 0 ? 0 : this.#stalledBytes) < this.#limitBytes;
+    return this.#sentBytes - (stalledRequests > 0 ? 0 : this.#stalledBytes) < this.#size.bytes;
   }
 
   #send(ticket: WindowTicket): void {
     ticket.state = "sent";
     ticket.sentMs = this.#timers.nowMs();
-    ticket.stallsAtMs = ticket.sentMs + this.#stallMs;
-    ticket.showsUnloadedTime = this.#sent.size === 0 || this.#limitBytes === WINDOW_BYTES.min;
+    ticket.overdueAtMs = ticket.sentMs + this.#size.overdueAfterMs;
+    ticket.showsUnloadedTime = this.#sent.size === 0 || this.#size.isSmallest;
     this.#sent.add(ticket);
     this.#count(ticket.flow, ticket.bytes, 0);
   }
@@ -244,19 +189,13 @@ export class SendWindow {
     const nowMs = this.#timers.nowMs();
     const stalledBytes = this.#stalledBytes;
     for (const ticket of this.#sent) {
-      const stallsAtMs = Math.max(ticket.stallsAtMs, ticket.sentMs + this.#stallMs);
-      if (ticket.state === "stalled" || nowMs < stallsAtMs) continue;
+      const overdueAtMs = Math.max(ticket.overdueAtMs, ticket.sentMs + this.#size.overdueAfterMs);
+      if (ticket.state === "stalled" || nowMs < overdueAtMs) continue;
       ticket.state = "stalled";
       this.#count(ticket.flow, 0, 1);
       ticket.request.onStalled();
     }
-    // If the node or the link was already behind, a full window for each further flow would bury it. Otherwise a Raft
-    // group is probably unavailable, and its many flows must not each hold up the others in turn.
-    if (this.#stalledBytes > stalledBytes) {
-      const isBehind = this.#responseMs > this.#responseMsMax || this.#hasUnsentBytes();
-      const doubledBytes = Math.min(WINDOW_BYTES.max, 2 * this.#limitBytes);
-      this.#limitBytes = isBehind ? WINDOW_BYTES.min : doubledBytes;
-    }
+    if (this.#stalledBytes > stalledBytes) this.#size.recordStall(nowMs, this.#hasUnsentBytes());
     this.#cancelCheck = this.#timers.schedule(STALL_CHECK_MS, this.#checkStalls);
     this.#admit();
   };
@@ -274,7 +213,7 @@ export class SendWindow {
     if (this.#waiting.size === 0) {
       this.#cancelCheck?.();
       this.#cancelCheck = undefined;
-    } else if (!this.#hasBacklog()) this.#backlogSinceMs = Number.POSITIVE_INFINITY;
+    } else if (this.#onlyStalledFlowsWait()) this.record("outage");
   }
 
   #next(): WindowTicket | undefined {
@@ -289,9 +228,9 @@ export class SendWindow {
     return oldest;
   }
 
-  #hasBacklog(): boolean {
-    for (const { flow } of this.#waiting) if (flow.stalledRequests === 0) return true;
-    return false;
+  #onlyStalledFlowsWait(): boolean {
+    for (const { flow } of this.#waiting) if (flow.stalledRequests === 0) return false;
+    return true;
   }
 
   #start(ticket: WindowTicket): void {
@@ -303,7 +242,8 @@ export class SendWindow {
   }
 
   #trim(ticket: WindowTicket): number {
-    return ticket.request.trim(this.#isOverloaded ? 2 * this.#responseMs : 0);
+    const isOverloaded = this.state.kind === "overloaded";
+    return ticket.request.trim(isOverloaded ? LATE_RESPONSE_TIMES * this.#size.responseMs : 0);
   }
 }
 

@@ -120,6 +120,22 @@ test("a load at twice the capacity is stored if it ends in time, even after an o
   expect(await count(await offer(100, 2))).toEqual({ ok: 200 });
 });
 
+test("sends with a short timeout fail beside a load that ends in time, and none of that load is refused", async () => {
+  const { cluster, client, flood } = await start();
+  const sends: Promise<string>[] = [];
+  const impatient: Promise<string>[] = [];
+  for (let step = 0; step < 80; step++) {
+    sends.push(...flood(2));
+    if (step === 56)
+      for (let left = 4; left > 0; left--)
+        impatient.push(outcomeOf(client.queue("quiet").send(BODY, { timeoutMs: 2_000 })));
+    await cluster.advance(125);
+  }
+  await cluster.advance(TIMEOUT_MS);
+  expect(await count(impatient)).toHaveProperty("DEADLINE_EXCEEDED");
+  expect(await count(sends)).toEqual({ ok: 160 });
+});
+
 test("a burst that needs almost its whole timeout is stored", async () => {
   const { cluster, flood } = await start();
   const burst = flood(116);

@@ -10,6 +10,9 @@ import type { WindowedSend } from "../rpc/call.ts";
 import { MESSAGE_OVERHEAD_BYTES, type SenderLoad } from "../rpc/send-backlog.ts";
 import type { OutgoingMessage } from "./outgoing-message.ts";
 
+/** A send is late only if it has less than this share of its timeout left, however short that timeout is. */
+const LATE_TIMEOUT_SHARE = 1 / 2;
+
 /** A single send, with the callbacks of its caller. */
 export interface SendEntry {
   readonly message: OutgoingMessage;
@@ -77,8 +80,8 @@ export class SendBatch implements WindowedSend {
     let refusal: KQueueyError | undefined;
     for (const entry of this.entries) {
       if (entry.isAbandoned) continue;
-      // A send that has most of its timeout left is attempted, however short that timeout is.
-      const isLate = neededMs > 0 && entry.endsMs - nowMs < Math.min(neededMs, entry.timeoutMs / 2);
+      const leftMsMin = Math.min(neededMs, entry.timeoutMs * LATE_TIMEOUT_SHARE);
+      const isLate = neededMs > 0 && entry.endsMs - nowMs < leftMsMin;
       if (isLate) {
         refusal ??= overloadError(this.#deps.name);
         entry.reject(refusal);

@@ -122,7 +122,8 @@ export class Sender {
         const message = toOutgoingMessage(input, this.#traits);
         const timeoutMs = options.timeoutMs ?? this.#rpc.timeoutMs;
         // Sends with short timeouts leave the backlog sooner than its size suggests.
-        if (this.#load.isBeyond(Math.max(timeoutMs, this.#rpc.timeoutMs))) {
+        if (this.#load.mustRefuse(Math.max(timeoutMs, this.#rpc.timeoutMs))) {
+          this.#load.recordRefusal();
           this.#refusal ??= overloadError(this.#name);
           reject(this.#refusal);
           return;

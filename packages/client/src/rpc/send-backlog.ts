@@ -1,20 +1,21 @@
 /**
- * Bounds the memory of a client's unconfirmed sends under sustained overload. A new send is refused only if the sends
- * ahead of it need longer than its timeout, even at the highest rate that the cluster has reached in the last minute.
- * The client therefore refuses nothing in an outage or a slowdown at an unchanged load, or in a load that ends in time.
- * After the first refusal, the limit is lower until the backlog has drained, which saves memory and waiting time.
+ * Estimates how long a client's unconfirmed single sends will take. This file only measures, and the overload state of
+ * a connection sets the limit. There is one estimate for all connections, because the sends of a partitioned queue wait
+ * for several nodes at once.
+ *
+ * The estimate uses the highest rate that the cluster has reached in the last minute. A slowdown at an unchanged load
+ * therefore does not look like an overload.
  */
 import type { KQueueyError } from "@kqueuey/contract";
 import type { Timers } from "../api/transport.ts";
+import { backlogMsMax } from "../connections/overload-state.ts";
 import type { SendWindow } from "../connections/send-window.ts";
 import { isRefusal } from "./running-call.ts";
 
 /** A message weighs this much more than its size, because even the smallest one costs time and memory. */
 export const MESSAGE_OVERHEAD_BYTES = 256;
 
-/** During an overload, the backlog may need this share of a timeout. */
-const OVERLOAD_SHARE = 1 / 3;
-/** An overload ends when the backlog needs less than this time. */
+/** The backlog has drained when it needs less than this time. */
 const DRAINED_MS = 1_000;
 const SAMPLE_INTERVAL_MS = 1_000;
 const SAMPLES_MAX = 60;
@@ -29,8 +30,6 @@ interface Sample {
 
 /** The unconfirmed single sends of one client, without those for unavailable Raft groups. */
 export class SendBacklog {
-  /** Whether a send has been refused since the backlog was last drained. */
-  isOverloaded = false;
   readonly #timers: Timers;
   /** The newest sample is first. */
   readonly #samples: Sample[] = [];
@@ -43,11 +42,14 @@ export class SendBacklog {
     this.#timers = timers;
   }
 
+  get isDrained(): boolean {
+    return this.#bytes < this.#peakBytesPerMs * DRAINED_MS;
+  }
+
   /** Replaces one sender's part of the backlog. */
   update(oldBytes: number, newBytes: number): void {
     this.#bytes += newBytes - oldBytes;
     this.#senders += Math.sign(newBytes) - Math.sign(oldBytes);
-    this.isOverloaded &&= this.#bytes >= this.#peakBytesPerMs * DRAINED_MS;
   }
 
   recordConfirmed(bytes: number): void {
@@ -72,7 +74,7 @@ export class SendBacklog {
 /** One sender's part of the backlog, and what its latest requests have shown about its Raft group. */
 export class SenderLoad {
   readonly #backlog: SendBacklog;
-  #state: "available" | "stalled" | "failed" = "available";
+  #availability: "available" | "stalled" | "failed" = "available";
   #bytes = 0;
   #countedBytes = 0;
   /** The window of the connection that the sender has used last. */
@@ -84,40 +86,42 @@ export class SenderLoad {
 
   /** Whether an attempt has failed because of an outage, and no request has been confirmed since. */
   get hasFailed(): boolean {
-    return this.#state === "failed";
+    return this.#availability === "failed";
   }
 
   /** Whether a new send with this timeout must be refused. */
-  isBeyond(timeoutMs: number): boolean {
-    const backlog = this.#backlog;
-    const limitMs = backlog.isOverloaded ? timeoutMs * OVERLOAD_SHARE : timeoutMs;
-    if (!backlog.takesLongerThan(limitMs, this.#countedBytes)) return false;
-    const isRefused = this.window?.detectOverload() === true;
-    backlog.isOverloaded ||= isRefused;
-    return isRefused;
+  mustRefuse(timeoutMs: number): boolean {
+    if (this.window === undefined) return false;
+    const limitMs = backlogMsMax(this.window.state, timeoutMs);
+    return this.#backlog.takesLongerThan(limitMs, this.#countedBytes);
   }
 
   /** Adds the weight of single sends, or removes it if `bytes` is negative. */
   add(bytes: number): void {
     this.#bytes += bytes;
-    const countedBytes = this.#state === "available" ? this.#bytes : 0;
+    const countedBytes = this.#availability === "available" ? this.#bytes : 0;
     this.#backlog.update(this.#countedBytes, countedBytes);
     this.#countedBytes = countedBytes;
+    if (bytes <= 0 && this.#backlog.isDrained) this.window?.record("drained");
+  }
+
+  recordRefusal(): void {
+    this.window?.record("refusal");
   }
 
   recordConfirmed(bytes: number): void {
     this.#backlog.recordConfirmed(bytes);
-    this.#state = "available";
+    this.#availability = "available";
     this.add(0);
   }
 
   recordStall(): void {
-    if (this.#state === "available") this.#state = "stalled";
+    if (this.#availability === "available") this.#availability = "stalled";
     this.add(0);
   }
 
   recordFailure(error: KQueueyError): void {
-    this.#state = isRefusal(error) ? "available" : "failed";
+    this.#availability = isRefusal(error) ? "available" : "failed";
     this.add(0);
   }
 }
