@@ -6,10 +6,10 @@ describe("argument order", () => {
   it.each([
     ["receive q --max 7 --json"],
     ["--max 7 --json receive q"],
-    ["--json poll --max=7 q"],
+    ["--json receive --max=7 q"],
     ["-m7 receive --json q"],
-    ["-m7 poll --json q"],
-    ["-m 7 --json poll -- q"],
+    ["-m7 receive --json q"],
+    ["-m 7 --json receive -- q"],
   ])("options are accepted before or after the command: %s", async (line) => {
     const t = setUp();
     await t.client("q");

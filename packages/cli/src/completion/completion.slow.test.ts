@@ -28,8 +28,8 @@ describe("completion", () => {
     ["completion ", ["bash", "zsh", "fish"]],
     // Queue names complete wherever a command takes an existing queue.
     ["receive ", ["late", "orders"]],
-    ["poll ", ["late", "orders"]],
-    ["poll --max 3 o", ["orders"]],
+    ["receive ", ["late", "orders"]],
+    ["receive --max 3 o", ["orders"]],
     ["-e h:1 queue show l", ["late"]],
     ["dlq redrive late --to ", ["late", "orders"]],
     ["dlq redrive late --to=o", ["--to=orders"]],
@@ -70,7 +70,8 @@ describe("completion", () => {
   it("the bash script passes the line up to the cursor and collects the candidates", () => {
     const program = `kqueuey() { [[ $4 == "kqueuey receive o" ]] && printf 'one\\ntwo\\n'; }`;
     // biome-ignore lint/suspicious/noTemplateCurlyInString: this is bash syntax.
-    const call = 'COMP_LINE="kqueuey receive orders" COMP_POINT=14; _kqueuey; echo "${COMPREPLY[*]}"';
+    const call =
+      'COMP_LINE="kqueuey receive orders" COMP_POINT=17; _kqueuey; echo "${COMPREPLY[*]}"';
     const script = `${SCRIPTS.bash}\n${program}\n${call}`;
     expect(execFileSync("bash", ["-c", script], { encoding: "utf8" })).toBe("one two\n");
   });
