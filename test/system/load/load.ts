@@ -28,6 +28,8 @@ export interface LoadOptions
     Pick<WorkloadPorts, "confirmed" | "log"> {
   /** The access key that creates the queues, if `accessKey` may not. */
   readonly operatorKey?: HttpOptions["accessKey"];
+  /** The client library of an earlier release. The default is the current one. */
+  readonly library?: { readonly createClient: typeof createClient };
 }
 
 /** Two senders and two workers. One of each uses plain HTTP, and the other the client library. */
@@ -136,13 +138,14 @@ export class Load {
   /** Each application has its own connections, so that none learns about a failure from another. */
   #startApplication(name: string, number: number, usesHttp: boolean): Application {
     const { endpoints: all, ca, timeoutMs, operatorKey, discover = true } = this.#options;
+    const { library = { createClient } } = this.#options;
     const first = number % all.length;
     const endpoints = [...all.slice(first), ...all.slice(0, first)];
     const accessKey = (name === "operator" ? operatorKey : undefined) ?? this.#options.accessKey;
     const security = { ...(ca && { tls: { ca } }), ...(accessKey && { accessKey }) };
     const http = httpPorts({ ...this.#options, endpoints }, this.#stopping.signal);
     return {
-      client: createClient({ name, endpoints, timeoutMs, discover, ...security }),
+      client: library.createClient({ name, endpoints, timeoutMs, discover, ...security }),
       aws: awsPorts(endpoints),
       sleep: pause,
       ...(usesHttp && { queue: http }),

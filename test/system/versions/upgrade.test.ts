@@ -19,6 +19,7 @@ import {
   expectEarlierCallers,
   storeDefaultQueue,
 } from "./default-queue.ts";
+import { EarlierCallers } from "./earlier-callers.ts";
 import { type BuiltRelease, buildRelease } from "./earlier-program.ts";
 import {
   expectCurrentFeatures,
@@ -52,12 +53,16 @@ test("a cluster of the previous release loses no message under load when it is u
   const load = await startLoad({ endpoints: cluster.endpoints }, [
     { batchMin: 20, sendPauseMs: 150 },
   ]);
-  await load.waitForSends(100);
+  const callers = await EarlierCallers.start(cluster, earlier);
+  const expectService = async (id: number): Promise<void> => {
+    await Promise.all([load.waitForSends(100), callers.expectService(id)]);
+  };
+  await expectService(1);
   await expectRunningFrom(cluster, dirname(earlier.program));
   const switchTo = async (program: string | undefined): Promise<void> => {
     await rollTo(cluster, program, async (id) => {
       await edgesOf(cluster, id, EDGES);
-      await load.waitForSends(100);
+      await expectService(id);
     });
     await expectLevel(cluster, PREVIOUS_RELEASE.level);
     await expectRunningFrom(cluster, program === undefined ? CURRENT_FOLDER : dirname(program));
@@ -76,9 +81,10 @@ test("a cluster of the previous release loses no message under load when it is u
   await until(() => createAdminClient(options).upgradeCluster(), { what: "the cluster's upgrade" });
   for (const { id } of cluster.nodes)
     await expect.poll(async () => (await cluster.status(id)).level).toBe(CURRENT_LEVEL);
-  await load.waitForSends(100);
+  await expectService(1);
   await expectEarlierCallers(cluster, earlier);
-  await expectCleanDrain(load);
+  await expectCleanDrain(load, callers.load);
+  await callers.expectCommandsKept(client);
   await expectScheduleKept(client);
   await expectFanOut(client, ["old", "new"]);
   await expectMessagesKept(cluster.url(1), kept);
