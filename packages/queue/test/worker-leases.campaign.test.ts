@@ -6,13 +6,8 @@ import { must } from "@kqueuey/base";
 import { describe, expect, test } from "vitest";
 import { KEEP_DEADLINE, KEEP_DEADLINE_STOPPING } from "../src/format/commands/job-commands.ts";
 import { HOUSEKEEPING_STEPS_MAX, LEASE_TOTAL_MS_MAX } from "../src/format/limits.ts";
-import {
-  LAST_ATTEMPT,
-  type QueueAttributeChanges,
-  SETTLED,
-  withoutWorkerFlags,
-} from "../src/index.ts";
-import { encodeCommand, type TestLease } from "./commands.ts";
+import { LAST_ATTEMPT, type QueueAttributeChanges, SETTLED } from "../src/index.ts";
+import type { TestLease } from "./commands.ts";
 import { type PlainOutcome, resumed } from "./driver.ts";
 import { leasesIn } from "./fixtures.ts";
 import { atOnce, deadLettersTo, FIFO_QUEUE, JobDriver } from "./job-driver.ts";
@@ -342,22 +337,4 @@ test("a lease gets 15 graces after each renewal", () => {
   }
   driver.resumeAfter(60_000);
   expect(driver.depth()).toEqual([1, 0, 0]);
-});
-
-test("removing the flags of a worker gives the command that an earlier release encodes", () => {
-  const fail = {
-    op: "fail",
-    queue: 1,
-    id: "a",
-    leases: [
-      [1, 1],
-      [2, 2],
-    ],
-  } as const;
-  expect(withoutWorkerFlags(encodeCommand({ ...fail, isFlagged: true }))).toEqual(
-    encodeCommand(fail),
-  );
-  expect(withoutWorkerFlags(encodeCommand(RECEIVE))).toEqual(
-    encodeCommand({ ...RECEIVE, claimsLastAttempts: false }),
-  );
 });

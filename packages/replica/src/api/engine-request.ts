@@ -70,7 +70,7 @@ export type EngineRequest =
       readonly limit: number;
     };
 
-/** Tells a leader about a worker, without a log entry. It needs level 9. The reply is `known` if the queue exists. */
+/** Tells a leader about a worker, without a log entry. The reply is `known` if the queue exists. */
 export interface ReportRequest {
   readonly kind: "report";
   /** A queue without partitions, or a partition. */
@@ -111,7 +111,7 @@ export interface ResultRequest {
   readonly waitMs: number;
 }
 
-/** Like a `ResultRequest` for each id, but it ends with the first replies. It needs level 9, and a single partition. */
+/** Like a `ResultRequest` for each id, but it ends with the first replies. It needs a single partition. */
 export interface ResultsRequest extends Pick<ResultRequest, "queueId" | "waitMs"> {
   readonly kind: "results";
   readonly ids: readonly Uint8Array[];

@@ -113,7 +113,7 @@ export interface MessageWorkers {
   readonly failedOn: readonly string[];
 }
 
-/** The queries about workers, which need feature level 9. */
+/** The queries about workers. */
 export type WorkQuery =
   | { readonly kind: "work"; readonly queueId: QueueId }
   | { readonly kind: "groupWorkers"; readonly afterQueue: number; readonly afterName: string }

@@ -131,12 +131,12 @@ syncQueue, topic                6        admitted         direct
 sendJobs, owner                 6        STORAGE_FULL     direct
 sendJobs, long delay            6        STORAGE_FULL     direct
 extendJobs, same deadline       6        admitted         direct
-receive, with claims            1        admitted         direct
-extend, claim                   1        admitted         direct
-release, crash                  1        admitted         direct
-fail, crash                     2        admitted         direct
-extendJobs, claim               5        admitted         direct
-releaseJobs, crash              5        admitted         direct
+receive, with claims            9        admitted         direct
+extend, claim                   9        admitted         direct
+release, crash                  9        admitted         direct
+fail, crash                     9        admitted         direct
+extendJobs, claim               9        admitted         direct
+releaseJobs, crash              9        admitted         direct
 extendJobs, stopping            10       admitted         direct
 releaseJobs, interrupted        10       admitted         direct
 releaseJobs, interrupted, all   10       admitted         direct

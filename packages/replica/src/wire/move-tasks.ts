@@ -1,4 +1,7 @@
-/** The wire format of a queue's move tasks, the background jobs that redrive its messages to another queue. */
+/**
+ * The wire format of a queue's move tasks, the background jobs that redrive its messages to another queue. It is also a
+ * stored format, because partition-tasks.ts archives the tasks of drained partitions with it.
+ */
 import type { Codec } from "@kqueuey/base";
 import { copied, list, oneOf, raw, struct, u8, u32, u48, zeroAs } from "@kqueuey/base";
 import type { MoveTaskView } from "@kqueuey/queue";

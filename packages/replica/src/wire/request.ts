@@ -79,7 +79,7 @@ const RETRIED_RECEIVE = 31;
 const ROUTED = 23;
 const HAS_ROUTE = 1;
 const MAY_BE_RETRY = 2;
-/** It is set from feature level 7, also for a queue without partitions. */
+/** It is also set for a queue without partitions. */
 const IS_TRANSFER = 4;
 /** It is also set for a queue without partitions. */
 const MUST_NOT_WAIT = 8;

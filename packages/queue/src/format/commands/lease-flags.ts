@@ -4,15 +4,9 @@
  *
  *     u16 count of leases (+ `WORKER_FLAGS`) · [with `WORKER_FLAGS`, u8 0 or 1 for each lease] · the leases
  */
-import { ByteReader, ByteWriter } from "@kqueuey/base";
+import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { COMMAND_OPERATIONS_MAX } from "../limits.ts";
-import {
-  COMMAND,
-  COMMAND_HEADER_BYTES,
-  fieldsOffset,
-  type LeaseFlag,
-  WORKER_FLAGS,
-} from "./command.ts";
+import { COMMAND, fieldsOffset, type LeaseFlag, WORKER_FLAGS } from "./command.ts";
 
 const FLAGGABLE: ReadonlySet<number | undefined> = new Set([
   COMMAND.receive,
@@ -48,16 +42,4 @@ export function hasWorkerFlags(command: Uint8Array): boolean {
     FLAGGABLE.has(command[0]) &&
     (((command[fieldsOffset(command) + 1] ?? 0) << 8) & WORKER_FLAGS) !== 0
   );
-}
-
-/** Returns a validated command that has `WORKER_FLAGS` in the form that lower feature levels accept. */
-export function withoutWorkerFlags(command: Uint8Array): Uint8Array {
-  const fields = fieldsOffset(command);
-  const word = new ByteReader(command, fields).u16() & ~WORKER_FLAGS;
-  const writer = new ByteWriter(command.length);
-  writer.raw(command.subarray(0, fields));
-  writer.u16(word);
-  writer.raw(command.subarray(fields + 2 + (command[0] === COMMAND.receive ? 0 : word)));
-  writer.setU32(1, writer.length - COMMAND_HEADER_BYTES);
-  return writer.take();
 }
