@@ -239,8 +239,11 @@ describe("a call", () => {
     expect(bench.replies).toMatchObject([{ code: "STORAGE_FULL" }]);
   });
 
-  test("a call fails if its response is malformed", () => {
-    bench.router.onReply(two, bench.call(), new Uint8Array(1));
+  test.each([
+    ["malformed", [0]],
+    ["in the form that release 2.0.0 uses at level 9 before it knows this node's features", [9, 0]],
+  ])("a call fails with a retryable error if its response is %s", (_what, bytes) => {
+    bench.router.onReply(two, bench.call(), Uint8Array.from(bytes));
     expect(bench.replies).toMatchObject([
       {
         kind: "failed",
