@@ -4,10 +4,9 @@ import { type ReactNode, StrictMode } from "react";
 import { createRoot } from "react-dom/client";
 import { connectionState } from "./api/clients.ts";
 import { ClusterContext, useClusterStatus } from "./api/cluster.ts";
-import { HasTopicsContext, useTopicProbe } from "./api/topics.ts";
 import { Link } from "./components/link.tsx";
 import { Empty } from "./components/notice.tsx";
-import { Toasts } from "./components/toasts.tsx";
+import { Toasts, toastManager } from "./components/toasts.tsx";
 import { Cluster } from "./pages/cluster/cluster.tsx";
 import { Find } from "./pages/find/find.tsx";
 import { Message } from "./pages/message/message.tsx";
@@ -32,13 +31,10 @@ function Console(): ReactNode {
 function Pages(): ReactNode {
   const route = parseRoute(useStore(currentPath));
   const cluster = useClusterStatus();
-  const hasTopics = useTopicProbe();
   return (
     <ClusterContext value={cluster}>
-      <Toast.Provider>
-        <HasTopicsContext value={hasTopics}>
-          <Shell route={route}>{pageOf(route)}</Shell>
-        </HasTopicsContext>
+      <Toast.Provider toastManager={toastManager}>
+        <Shell route={route}>{pageOf(route)}</Shell>
         <Toasts />
       </Toast.Provider>
     </ClusterContext>

@@ -16,7 +16,11 @@ test("a lost response leaves the outcome of a change unknown, but not that of a 
   vi.stubGlobal("fetch", () => Promise.reject(new TypeError("Failed to fetch")));
   const purge = await failureOf(queueApi.purgeQueue({ queue: "orders" }));
   expect(problemOf(purge).message).toMatch(/^The outcome is unknown/);
-  expect(errorToastOf(purge, "Refused").title).toBe("The outcome is unknown");
+  expect(errorToastOf(purge, "Refused")).toMatchObject({
+    title: "The outcome is unknown",
+    description: expect.stringContaining("the call PurgeQueue on orders"),
+    timeout: 0,
+  });
   const read = await failureOf(queueApi.describeQueue({ queue: "orders" }));
   expect(errorToastOf(read, "Refused").title).toBe("Refused");
 });

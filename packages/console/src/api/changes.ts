@@ -33,13 +33,19 @@ export function trackChanges(transport: Transport): Transport {
       try {
         return await transport.unary(method, signal, timeoutMs, header, request, context);
       } catch (error) {
-        throw mayHaveTakenEffect(error) ? new UnknownOutcomeError(error) : error;
+        if (!mayHaveTakenEffect(error)) throw error;
+        throw new UnknownOutcomeError(error, describeCall(method.name, request));
       } finally {
         changesInFlight -= 1;
         announceChange();
       }
     },
   };
+}
+
+function describeCall(method: string, request: Readonly<Record<string, unknown>>): string {
+  const subject = request["topic"] || request["queue"];
+  return typeof subject === "string" ? `the call ${method} on ${subject}` : `the call ${method}`;
 }
 
 /** Waits until the caller has had the chance to start its next change. */

@@ -30,13 +30,16 @@ export interface Problem {
 }
 
 const UNKNOWN_OUTCOME = "The outcome is unknown";
-const UNKNOWN_OUTCOME_ADVICE =
-  "No confirmation arrived, so the action may or may not have taken effect. Check before you repeat it.";
 
 /** The error of a change that may have taken effect nevertheless. */
 export class UnknownOutcomeError extends Error {
-  constructor(cause: unknown) {
-    super(`${UNKNOWN_OUTCOME}. ${UNKNOWN_OUTCOME_ADVICE}`, { cause });
+  readonly advice: string;
+
+  /** `action` names the change, because its notice may outlast the page on which the user has made it. */
+  constructor(cause: unknown, action = "the action") {
+    const advice = `No confirmation arrived, so ${action} may or may not have taken effect. Check before you repeat it.`;
+    super(`${UNKNOWN_OUTCOME}. ${advice}`, { cause });
+    this.advice = advice;
   }
 }
 
@@ -82,16 +85,18 @@ export interface ErrorToast {
   readonly title: string;
   readonly description: string;
   readonly type: "rejected";
+  /** If it is 0, the toast stays until the user closes it. */
+  readonly timeout?: 0;
 }
 
 /**
  * Builds the toast for a failed operation. The toast has `rejectedTitle` only if the operation certainly had no effect.
+ * Otherwise the user still has to check the outcome, so the toast stays.
  */
 export function errorToastOf(error: unknown, rejectedTitle: string): ErrorToast {
-  const { kind, message } = problemOf(error);
-  return kind === "unknown-outcome"
-    ? errorToast(UNKNOWN_OUTCOME, UNKNOWN_OUTCOME_ADVICE)
-    : errorToast(rejectedTitle, message);
+  return error instanceof UnknownOutcomeError
+    ? { ...errorToast(UNKNOWN_OUTCOME, error.advice), timeout: 0 }
+    : errorToast(rejectedTitle, problemOf(error).message);
 }
 
 /** Builds an error toast. */

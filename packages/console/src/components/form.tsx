@@ -10,8 +10,9 @@ import {
   useRef,
   useState,
 } from "react";
-import { problemOf } from "../api/problem.ts";
+import { errorToastOf, problemOf } from "../api/problem.ts";
 import { count, duration, exactDuration } from "../text/format.ts";
+import { toastManager } from "./toasts.tsx";
 
 interface FormProps {
   /** The label of the submit button. */
@@ -36,11 +37,16 @@ export function Form(props: FormProps): ReactNode {
   useEffect(() => {
     if (errorText !== undefined && !isBusy) alert.current?.scrollIntoView({ block: "nearest" });
   }, [errorText, isBusy]);
+  const reportFailure = (error: unknown): string => {
+    // The user may have closed the dialog while the call was in flight.
+    if (alert.current === null) toastManager.add(errorToastOf(error, "The action failed"));
+    return problemOf(error).message;
+  };
   const submit = async (event: FormEvent<HTMLFormElement>): Promise<void> => {
     event.preventDefault();
     const form = new FormData(event.currentTarget);
     setBusy(true);
-    setErrorText(await onSubmit(form).catch((error: unknown) => problemOf(error).message));
+    setErrorText(await onSubmit(form).catch(reportFailure));
     setBusy(false);
   };
   return (

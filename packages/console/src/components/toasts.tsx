@@ -3,7 +3,10 @@ import { Toast } from "@base-ui/react/toast";
 import type { ReactNode } from "react";
 import { Icon } from "./icon.tsx";
 
-/** Shows the outcomes of recent actions. Toasts close automatically, except while the pointer is over them. */
+/** Adds toasts for code that is also used outside `Toast.Provider`, where the hook is unavailable. */
+export const toastManager = Toast.createToastManager();
+
+/** Shows the outcomes of recent actions. A toast closes automatically, unless its `timeout` is 0. */
 export function Toasts(): ReactNode {
   const { toasts } = Toast.useToastManager();
   return (

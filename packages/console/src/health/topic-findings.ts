@@ -7,7 +7,6 @@ import {
 } from "@kqueuey/contract";
 import { topicApi } from "../api/clients.ts";
 import { usePolling } from "../api/live.ts";
-import { useHasTopics } from "../api/topics.ts";
 import { duration, sentence } from "../text/format.ts";
 import type { Finding } from "./findings.ts";
 
@@ -34,9 +33,9 @@ export function topicFindings(topic: TopicSummary, nowMs: number): readonly Find
   );
 }
 
-/** Returns the problems of the cluster's topics. It makes no calls in a cluster without topics. */
+/** Returns the problems of the cluster's topics. If there are too many to check, the first finding says so. */
 export function useTopicFindings(): readonly Finding[] {
-  return usePolling(useHasTopics() ? scan : skipScan, SCAN_EVERY_MS).value ?? [];
+  return usePolling(scan, SCAN_EVERY_MS).value ?? [];
 }
 
 async function scan(signal: AbortSignal): Promise<readonly Finding[]> {
@@ -44,13 +43,16 @@ async function scan(signal: AbortSignal): Promise<readonly Finding[]> {
   for (let pages = 1, after = ""; ; pages++) {
     const { topics, nextAfter } = await topicApi.listTopics({ after }, { signal });
     findings.push(...topics.flatMap((topic) => topicFindings(topic, Date.now())));
-    if (nextAfter === undefined || pages === SCANNED_PAGES_MAX) return findings;
+    if (nextAfter === undefined) return findings;
+    if (pages === SCANNED_PAGES_MAX) return [uncheckedAfter(nextAfter), ...findings];
     after = nextAfter;
   }
 }
 
-function skipScan(): Promise<readonly Finding[]> {
-  return Promise.resolve([]);
+function uncheckedAfter(topic: string): Finding {
+  const title = `The topics after ${topic} were not checked`;
+  const advice = "The Topics page marks those that need attention.";
+  return { severity: "info", title, advice, route: { page: "topics" } };
 }
 
 function findingOf(topic: string, summary: string, advice: string): Finding {

@@ -5,7 +5,6 @@ import type { ReactNode } from "react";
 import { accessKey } from "../api/clients.ts";
 import { useCluster } from "../api/cluster.ts";
 import { usePageStaleness } from "../api/staleness.ts";
-import { useHasTopics } from "../api/topics.ts";
 import { Icon, type IconName } from "../components/icon.tsx";
 import { Link } from "../components/link.tsx";
 import type { Route } from "../routes.ts";
@@ -45,11 +44,7 @@ interface ShellProps {
 /** Renders the navigation, the cluster id, the theme switch and the connection banner around a page. */
 export function Shell({ route, children }: ShellProps): ReactNode {
   const { value: status } = useCluster();
-  const hasTopics = useHasTopics();
   const isStale = usePageStaleness() !== undefined;
-  const sections = SECTIONS.filter(
-    ({ route: to, pages }) => to.page !== "topics" || hasTopics || pages.includes(route.page),
-  );
   return (
     <div className="shell">
       <a className="skip" href="#main">
@@ -63,7 +58,7 @@ export function Shell({ route, children }: ShellProps): ReactNode {
         </Link>
         <FindBox route={route} />
         <nav aria-label="Console" className="shell__nav">
-          {sections.map(({ route: to, name, icon, pages }) => (
+          {SECTIONS.map(({ route: to, name, icon, pages }) => (
             <Link key={name} to={to} aria-current={pages.includes(route.page) ? "page" : undefined}>
               <Icon name={icon} />
               {name}
