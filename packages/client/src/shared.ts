@@ -2,6 +2,12 @@
  * The rules that the console and the command line share with the client. This code also runs in a browser. The
  * published package does not have this entry point.
  */
+
+export {
+  describeAttributeLosses,
+  describeHistoryChange,
+  type StoragePeriods,
+} from "./admin/attribute-losses.ts";
 export { describeChildCounts, describeFailedChildren } from "./admin/child-progress.ts";
 export { type ClusterReader, readSubscriptions } from "./admin/cluster-reader.ts";
 export {

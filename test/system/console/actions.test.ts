@@ -213,7 +213,7 @@ test("a shorter retention deletes messages only after a confirmation that counts
     available: 100,
     attributes: { retentionMs: 4 * 86_400_000 },
   });
-  await click(page, "Save and delete messages");
+  await click(page, "Save and delete");
   await page.getByText("Settings of aging saved").waitFor();
   await expect.poll(() => client.describeQueue("aging")).toMatchObject({ available: 0 });
 });

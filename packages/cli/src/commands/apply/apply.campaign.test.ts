@@ -168,6 +168,19 @@ test("apply asks before it shortens the retention of a queue that has messages",
   expect(await run("apply", "q.yaml", "--yes")).toMatchObject({ code: 0, err });
 });
 
+test("apply asks before it turns off a history that has records", async () => {
+  const readFile = (): Buffer => Buffer.from("queues:\n  q: { history: off }");
+  const { run, client } = setUp({ readFile, isTyped: () => true, ask: async () => "n" });
+  const own = await client("q");
+  await own.setQueueAttributes("q", { historyMs: 3_600_000 });
+  await own.queue("q").send("a");
+  await own.queue("q").tombstone(await own.queue("q").receive());
+  const err = expect.stringContaining("Turning off the history of q deletes 1 record at once.");
+  expect(await run("apply", "q.yaml")).toEqual({ code: 130, out: "", err });
+  expect((await own.peekMessages("q", { state: "finished" })).messages).toHaveLength(1);
+  expect(await run("apply", "q.yaml", "--yes")).toMatchObject({ code: 0, err });
+});
+
 test("apply removes the overrides that the file no longer lists", async () => {
   const { apply } = setUpApply();
   await apply("queues: { q: { groupOverrides: { a: off, b: off } } }");

@@ -37,7 +37,7 @@ export function addApply(parent: Command, context: CliContext): void {
     .description(
       "Creates the queues, schedules and topics of a YAML file, and updates those that differ. The whole file " +
         "is checked before anything changes. Nothing is deleted without --prune, and a queue keeps the attributes that " +
-        "the file leaves out. It asks before it shortens the retention of a queue that has messages.",
+        "the file leaves out. It asks before a shorter retention or history deletes data.",
     )
     .argument("<path>", "the file; - reads standard input")
     .option("--dry-run", "only print what would change")

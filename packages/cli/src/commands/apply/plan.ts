@@ -39,7 +39,7 @@ import { listSchedules } from "../schedule/list.ts";
 import { readEach, unlessMissing } from "./inventory.ts";
 import { compare, type Plan, type Step } from "./step.ts";
 import { planTopic } from "./topic-plan.ts";
-import { retentionWarningsOf, type Warning, warningsOf } from "./warnings.ts";
+import { lossWarningsOf, type Warning, warningsOf } from "./warnings.ts";
 
 /** A queue as the cluster has it. The description is undefined if the queue does not exist. */
 interface Current {
@@ -87,7 +87,7 @@ async function planQueue(
   const losses =
     current.description === undefined
       ? []
-      : await retentionWarningsOf(readerOf(client, signal), queue, current.description);
+      : await lossWarningsOf(readerOf(client, signal), queue, current.description);
   return { steps: stepsOf(queue, current, { client, signal }, losses), problems };
 }
 

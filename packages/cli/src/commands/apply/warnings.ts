@@ -1,6 +1,10 @@
 /** Finds the effects of `kqueuey apply` on an existing queue or topic that its list of changes does not show. */
 import type { QueueDescription } from "@kqueuey/client";
-import { type ClusterReader, describeRetentionChange } from "@kqueuey/client/shared";
+import {
+  type ClusterReader,
+  describeHistoryChange,
+  describeRetentionChange,
+} from "@kqueuey/client/shared";
 import { isShorterRetention } from "@kqueuey/contract";
 import type { DeclaredQueue, DeclaredTopic } from "@kqueuey/server";
 import { sizeOf } from "../../cluster/queue-stats.ts";
@@ -9,7 +13,7 @@ import { formatCount, formatDuration, formatMessages } from "../../render/table.
 /** Something that the user should know before the changes are made. */
 export interface Warning {
   readonly text: string;
-  /** Whether the change can delete messages, so that an interactive user is asked first. */
+  /** Whether the change can delete messages or their records, so that an interactive user is asked first. */
   readonly isDestructive?: true;
   /** Whether it is about something that the file lacks, and that `--prune` deletes. */
   readonly isLeftover?: true;
@@ -30,18 +34,35 @@ export function warningsOf(
   ];
 }
 
+/** Returns the warnings about the data that a shorter retention or history deletes. */
+export async function lossWarningsOf(
+  reader: ClusterReader,
+  queue: DeclaredQueue,
+  description: QueueDescription,
+): Promise<readonly Warning[]> {
+  const { historyMs } = queue.attributes.jobs;
+  const texts = await Promise.all([
+    describeShorterRetention(reader, queue, description),
+    historyMs === description.attributes.historyMs
+      ? undefined
+      : describeHistoryChange(reader, queue.name, historyMs),
+  ]);
+  return texts.flatMap((text) => (text === undefined ? [] : [{ text, isDestructive: true }]));
+}
+
 /** Warns of a shorter retention even if it deletes no message at once, because the command does not name the change. */
-export async function retentionWarningsOf(
+async function describeShorterRetention(
   reader: ClusterReader,
   { name, attributes: { retentionMs = 0 } }: DeclaredQueue,
   description: QueueDescription,
-): Promise<readonly Warning[]> {
+): Promise<string | undefined> {
   const size = sizeOf(description);
-  if (size === 0 || !isShorterRetention(retentionMs, description.attributes.retentionMs)) return [];
-  const text =
+  if (size === 0 || !isShorterRetention(retentionMs, description.attributes.retentionMs))
+    return undefined;
+  return (
     (await describeRetentionChange(reader, name, retentionMs)) ??
-    `queue ${name} has ${formatMessages(size)}, and its shorter retention deletes those that wait for more than ${formatDuration(retentionMs)}`;
-  return [{ text, isDestructive: true }];
+    `queue ${name} has ${formatMessages(size)}, and its shorter retention deletes those that wait for more than ${formatDuration(retentionMs)}`
+  );
 }
 
 /** Returns the warnings for one topic, given the queues that are subscribed to it. */

@@ -62,3 +62,18 @@ test("queue set asks only if a shorter retention deletes messages, and counts th
   expect((await t.run("queue", "set", "q", "--retention", "4m", "--yes")).code).toBe(0);
   expect(prompts).toHaveLength(1);
 });
+
+test("queue set asks before it turns off a history that has records, and counts them", async () => {
+  const t = setUp(answering(""));
+  const client = await t.client("q");
+  expect((await t.run("queue", "set", "q", "--history", "1h")).code).toBe(0);
+  await client.queue("q").send("a");
+  await client.queue("q").tombstone(await client.queue("q").receive());
+  expect(await t.run("queue", "set", "q", "--history", "off")).toMatchObject({
+    code: 130,
+    err: "Turning off the history of q deletes 1 record at once.\nnothing was changed\n",
+  });
+  expect((await client.peekMessages("q", { state: "finished" })).messages).toHaveLength(1);
+  expect((await t.run("queue", "set", "q", "--history", "off", "--yes")).code).toBe(0);
+  expect(prompts).toHaveLength(1);
+});

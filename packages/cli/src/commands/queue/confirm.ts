@@ -1,7 +1,12 @@
 /** The confirmation prompt before a destructive operation. Only interactive users are asked, never scripts. */
 import type { ClusterClient } from "@kqueuey/client";
 import { readerOf } from "@kqueuey/client/internal";
-import { describeRemoval, describeRetentionChange, type Removal } from "@kqueuey/client/shared";
+import {
+  describeAttributeLosses,
+  describeRemoval,
+  type Removal,
+  type StoragePeriods,
+} from "@kqueuey/client/shared";
 import type { Command } from "commander";
 import type { ClusterOptions } from "../../cluster/cluster-command.ts";
 import { targetOf } from "../../contexts/target.ts";
@@ -34,24 +39,19 @@ export async function confirmRemoval(
   await ask(context, options, actionOf(removal), [effects]);
 }
 
-/** Asks an interactive user if a new retention period deletes stored messages in any of the queues. */
-export async function confirmRetention(
+/** Asks an interactive user if a shorter retention or history deletes data in any of the queues. */
+export async function confirmAttributeLosses(
   context: CliContext,
   client: ClusterClient,
   options: ConfirmOptions,
-  { queues, retentionMs }: { readonly queues: readonly string[]; readonly retentionMs: number },
+  { queues, ...periods }: StoragePeriods & { readonly queues: readonly string[] },
 ): Promise<void> {
   if (!isPrompted(context, options)) return;
   const effects: string[] = [];
-  for (const queue of queues) {
-    const effect = await describeRetentionChange(
-      readerOf(client, context.signal),
-      queue,
-      retentionMs,
-    );
-    if (effect !== undefined) effects.push(effect);
-  }
-  if (effects.length > 0) await ask(context, options, "shorten the retention", effects);
+  const reader = readerOf(client, context.signal);
+  for (const queue of queues)
+    effects.push(...(await describeAttributeLosses(reader, queue, periods)));
+  if (effects.length > 0) await ask(context, options, "change the attributes", effects);
 }
 
 /**

@@ -1,6 +1,6 @@
 /** `kqueuey queue set`: changes a queue's attributes. */
 import type { ClusterClient, FifoAttributes, QueueAttributeChanges } from "@kqueuey/client";
-import { describeDraining } from "@kqueuey/contract";
+import { describeDraining, JOB_SCALARS, mapScalars } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
 import { addClusterOptions, withClient } from "../../cluster/cluster-command.ts";
@@ -13,7 +13,7 @@ import {
   attributesOf,
   scopeOption,
 } from "./attributes.ts";
-import { addYesOption, type ConfirmOptions, confirmRetention } from "./confirm.ts";
+import { addYesOption, type ConfirmOptions, confirmAttributeLosses } from "./confirm.ts";
 import {
   addJobAttributeOptions,
   describeKeptBursts,
@@ -21,6 +21,7 @@ import {
   jobChangesOf,
   needsCurrentAttributes,
 } from "./job-options.ts";
+import { scalarIn } from "./scalar-options.ts";
 
 interface Options extends ConfirmOptions, AttributeOptions, JobAttributeOptions {
   readonly contentBasedDeduplication?: boolean;
@@ -62,9 +63,10 @@ export function addQueueSet(parent: Command, context: CliContext): void {
       // A stray word counts as a queue name, so no queue changes unless all of them exist.
       if (names.length > 1)
         for (const name of names) await client.describeQueue(name, { signal: context.signal });
+      const { historyMs } = mapScalars(JOB_SCALARS, (row) => scalarIn(options, row));
       const retentionMs = changesOf(options).retentionMs ?? 0;
-      if (retentionMs !== 0)
-        await confirmRetention(context, client, options, { queues: names, retentionMs });
+      const changes = { queues: names, retentionMs, historyMs };
+      await confirmAttributeLosses(context, client, options, changes);
       for (const name of names) await setQueue(context, client, name, options);
     });
   });

@@ -9,7 +9,7 @@ import type {
 import type { ReactNode } from "react";
 import { queueApi } from "../../api/clients.ts";
 import { EditForm } from "../../components/edit-form.tsx";
-import { useRetentionConfirmation } from "./retention-confirmation.tsx";
+import { useLossConfirmation } from "./loss-confirmation.tsx";
 
 /** What the dialogs get from the settings tab. */
 export interface AttributesDialogProps {
@@ -39,14 +39,13 @@ export function AttributesForm(props: AttributesFormProps): ReactNode {
   const { description, changesIn, onChange, onClose, children } = props;
   const { queue } = description;
   const toasts = Toast.useToastManager();
-  const retention = useRetentionConfirmation();
+  const losses = useLossConfirmation();
   const confirm = async (form: FormData, current: DescribeQueueResponse): Promise<boolean> => {
     const changes = changesIn(form, current.attributes);
     // Saving reports an invalid form.
-    return (
-      typeof changes === "string" ||
-      (await retention.confirm(queue, changes.attributes?.retentionMs))
-    );
+    if (typeof changes === "string") return true;
+    const { retentionMs, jobs } = changes.attributes ?? {};
+    return await losses.confirm(queue, { retentionMs, historyMs: jobs?.historyMs });
   };
   const save = async (
     form: FormData,
@@ -71,7 +70,7 @@ export function AttributesForm(props: AttributesFormProps): ReactNode {
       >
         {children}
       </EditForm>
-      {retention.dialog}
+      {losses.dialog}
     </>
   );
 }

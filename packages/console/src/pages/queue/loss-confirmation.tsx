@@ -1,13 +1,13 @@
-/** Asks before a shorter retention period deletes stored messages. */
-import { describeRetentionChange } from "@kqueuey/client/shared";
+/** Asks before a shorter retention period or history deletes stored messages or their records. */
+import { describeAttributeLosses, type StoragePeriods } from "@kqueuey/client/shared";
 import { type ReactNode, useState } from "react";
 import { readerOf } from "../../api/reader.ts";
 import { Confirm } from "../../components/confirm.tsx";
 
 /** The question, and the dialog that the caller must render. */
-interface RetentionConfirmation {
-  /** Resolves to whether the change may be saved. It asks only if the new period deletes messages. */
-  readonly confirm: (queue: string, retentionMs: number | undefined) => Promise<boolean>;
+interface LossConfirmation {
+  /** Resolves to whether the change may be saved. It asks only if the new periods delete something. */
+  readonly confirm: (queue: string, periods: StoragePeriods) => Promise<boolean>;
   readonly dialog: ReactNode;
 }
 
@@ -17,12 +17,11 @@ interface Question {
 }
 
 /** Returns the confirmation for one settings form. */
-export function useRetentionConfirmation(): RetentionConfirmation {
+export function useLossConfirmation(): LossConfirmation {
   const [question, setQuestion] = useState<Question>();
-  const confirm = async (queue: string, retentionMs = 0): Promise<boolean> => {
-    if (retentionMs === 0) return true;
-    const text = await describeRetentionChange(readerOf(), queue, retentionMs);
-    if (text === undefined) return true;
+  const confirm = async (queue: string, periods: StoragePeriods): Promise<boolean> => {
+    const text = (await describeAttributeLosses(readerOf(), queue, periods)).join(" ");
+    if (text === "") return true;
     const isConfirmed = await new Promise<boolean>((answer) => setQuestion({ text, answer }));
     setQuestion(undefined);
     return isConfirmed;
@@ -31,9 +30,9 @@ export function useRetentionConfirmation(): RetentionConfirmation {
     <Confirm
       isOpen
       onClose={() => question.answer(false)}
-      title="Shorten the retention"
-      text={`${question.text} A deleted message cannot be restored.`}
-      action="Save and delete messages"
+      title="This change deletes data"
+      text={`${question.text} Deleted data cannot be restored.`}
+      action="Save and delete"
       onConfirm={() => {
         question.answer(true);
         return Promise.resolve(undefined);
