@@ -46,6 +46,8 @@ import type {
 const SETTLE_MS = 10_000;
 /** A worker that still polls is seen within this time, which exceeds the longest wait of a receive. */
 const LIVE_MS = 25_000;
+/** A worker that holds a job is marked after this long without a call, so that a page shows that within a minute. */
+const SILENT_MS = 50_000;
 /** An incident has ended if jobs finish and it has not recurred for this time. */
 const RECURRENCE_MS = 120_000;
 const CRASHES_MIN = 3;
@@ -62,9 +64,13 @@ export function isLiveWorker(worker: DiagnosedWorkers["workers"][number]): boole
   return worker.isBusy || worker.lastSeenAgoMs < LIVE_MS;
 }
 
-/** Names a worker's state. A process that has ended stays listed for up to a minute as `not polling`. */
+/**
+ * Names a worker's state. A process that has ended stays listed for up to a minute as `not polling`, or as `silent`
+ * until its leases expire. A silent worker may also be alive, because an SQS consumer need not call during a job.
+ */
 export function stateOfWorker(worker: DiagnosedWorkers["workers"][number]): string {
-  return worker.isBusy ? "busy" : isLiveWorker(worker) ? "idle" : "not polling";
+  if (worker.isBusy) return worker.lastSeenAgoMs < SILENT_MS ? "busy" : "silent";
+  return isLiveWorker(worker) ? "idle" : "not polling";
 }
 
 /** Whether the queue can have a diagnosis at all, so that it is worthwhile to list its workers. */

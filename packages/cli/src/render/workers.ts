@@ -17,8 +17,11 @@ const ERROR_LENGTH = 40;
 /** The columns of the table of workers. A column that is empty in every row is left out. */
 const COLUMNS: Readonly<Record<string, (worker: ListedWorker) => string | undefined>> = {
   worker: ({ name }) => name,
-  state: (worker) =>
-    worker.aborted ? `busy, ${formatCount(worker.aborted)} aborted` : stateOfWorker(worker),
+  state: (worker) => {
+    const state = stateOfWorker(worker);
+    if (!worker.aborted || state === "silent") return state;
+    return `busy, ${formatCount(worker.aborted)} aborted`;
+  },
   "last seen": ({ lastSeenAgoMs }) => formatAgo(lastSeenAgoMs),
   host: ({ host }) => host,
   started: ({ startedAgoMs }) => formatAgo(startedAgoMs),

@@ -23,7 +23,7 @@ export interface ListWorkersOptions extends CallOptions {
 export interface ListedWorker {
   /** `host:pid` for this client, and otherwise the worker's access key and address. */
   readonly name: string;
-  /** The milliseconds since its last receive or report. */
+  /** The milliseconds since its last receive or report. Without a name, an extension or acknowledgement counts too. */
   readonly lastSeenAgoMs: number;
   /** Whether it holds a message. */
   readonly isBusy: boolean;

@@ -1,6 +1,7 @@
 /** Tests the roster's counts of batches, its pages and the bounds on its memory. */
 import { groupId } from "@kqueuey/base";
 import {
+  encodeExtend,
   encodeTombstone,
   fencingToken,
   firstLevelWith,
@@ -46,6 +47,26 @@ test("one range of acknowledgements is divided between the workers of its grants
     list: { workers: [{ isBusy: false }, { running: 1 }] },
     work: { runs: 7, hosts: [{ finished: 3 }, { finished: 4 }] },
   });
+});
+
+test("a consumer without a name is seen when it extends or acknowledges a lease", () => {
+  const { log, roster, queries } = startLeader();
+  log.write(sendOf(QUEUE, ["a", "b"]));
+  roster.onReport(QUEUE, { text: "key@10.0.0.1", isName: false }, undefined);
+  roster.onGrant("key@10.0.0.1", log.receive(QUEUE, 2));
+  const leases = [{ sequence: sequence(1), token: fencingToken(1), ms: 30_000 }];
+  const command = { requestId: NO_REQUEST_ID, queueId: QUEUE, leases };
+  for (const [commands, lastSeenAgoMs] of [
+    [[], 1_000],
+    [[encoded(encodeExtend, command)], 0],
+    [[encoded(encodeTombstone, command)], 0],
+  ] as const) {
+    log.nowMs += 1_000;
+    log.write(...commands);
+    expect(queries.execute({ kind: "work", queueId: QUEUE })).toMatchObject({
+      list: { workers: [{ lastSeenAgoMs }] },
+    });
+  }
 });
 
 test("the lookup of a holder does not visit the leases of other workers", () => {

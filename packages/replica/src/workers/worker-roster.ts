@@ -146,9 +146,15 @@ export class WorkerRoster implements LeaseObserver {
       countRuns(records, ageOf(startOf(grant, at), nowMs), length);
       records.grants.acknowledge(grant, length);
       if (grant.worker === undefined) continue;
+      seeIfUnnamed(grant.worker, nowMs);
       grant.worker.outcomes.countFinished(length, nowMs);
       this.#hostOf(records, grant.worker)?.countFinished(length, nowMs);
     }
+  }
+
+  onExtended(queue: QueueId, token: number): void {
+    const worker = this.#queues.get(queue)?.grants.find(token)?.worker;
+    if (worker !== undefined) seeIfUnnamed(worker, this.#deps.machine().now);
   }
 
   onFailed(queue: QueueId, { sequence, token, failure, failedAtMs }: ObservedFailure): void {
@@ -311,4 +317,9 @@ function hasRestarted(worker: Worker, process: WorkerProcess | undefined): boole
 /** Whether a process whose lease expired has called again. */
 function isDisproved({ worker, process, atMs, isPresumed }: Crash): boolean {
   return isPresumed && worker.seenAtMs > atMs && !hasRestarted(worker, process);
+}
+
+/** A worker without a name, such as an SQS consumer, sends no reports, so its calls on its leases show that it runs. */
+function seeIfUnnamed(worker: Worker, nowMs: number): void {
+  if (!worker.isName) worker.seenAtMs = Math.max(worker.seenAtMs, nowMs);
 }

@@ -1,7 +1,6 @@
 /** The table of workers, which the Workers page and the queue page share. */
 import {
   escapeDisplayControls,
-  isLiveWorker,
   type QueueWorker,
   type RunningJob,
   stateOfWorker,
@@ -47,6 +46,7 @@ export function JobLink({ queue, messageId: id, runningMs }: RunningJob): ReactN
 
 function rowOf(worker: QueueWorker, lists: WorkerLists | undefined): ReactNode {
   const { name, queues, startedAgoMs, aborted, oldestJob, recentFailures } = worker;
+  const state = stateOfWorker(worker);
   const partOf = (queue: string): QueueWorker | undefined =>
     queues.length === 1
       ? worker
@@ -58,9 +58,10 @@ function rowOf(worker: QueueWorker, lists: WorkerLists | undefined): ReactNode {
         <small>seen {age(Number(worker.lastSeenAgoMs))} ago</small>
       </th>
       <td data-label="State">
-        <span className={isLiveWorker(worker) ? "tag" : "tag tag--warn"}>
-          {stateOfWorker(worker)}
+        <span className={state === "busy" || state === "idle" ? "tag" : "tag tag--warn"}>
+          {state}
         </span>
+        {state === "silent" && <small>holds a job, but may have stopped</small>}
         {aborted > 0 && <small>{plural(aborted, "slot")} held after cancellation</small>}
       </td>
       <td data-label="Host">

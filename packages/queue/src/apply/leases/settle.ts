@@ -206,6 +206,7 @@ function extend(
   else page.setLeaseMs(position, leaseMs);
   putLeased(core, page, position, core.now + ms);
   core.chain.mix(ms);
+  core.leaseObserver?.onExtended(page.queue.id, page.token(position));
   return isCancelled(page, position) ? SETTLED.cancelled : SETTLED.ok;
 }
 

@@ -1,4 +1,4 @@
-/** Tells a leader how attempts end. Followers attach no observer, and nothing here changes the replicated state. */
+/** Tells a leader how attempts continue and end. Followers attach no observer, and nothing here changes the replicated state. */
 import type { QueueId } from "../../format/ids.ts";
 
 /** An attempt that its worker reported as failed, or whose lease expired. */
@@ -14,6 +14,8 @@ export interface ObservedFailure {
 export interface LeaseObserver {
   /** Reports `count` acknowledgements with consecutive fencing tokens. */
   onFinished(queue: QueueId, token: number, count: number): void;
+  /** Reports an extension of a lease. */
+  onExtended(queue: QueueId, token: number): void;
   onFailed(queue: QueueId, attempt: ObservedFailure): void;
   /** Reports a lease that expired, or that its worker released because its process was exiting. */
   onAbandoned(queue: QueueId, token: number, hasExpired: boolean): void;
