@@ -373,6 +373,17 @@ describe("backlog limits", () => {
     ]);
     expect(driver.counts).toMatchObject({ dropped: 4_098, backlog: { count: 2 } });
   });
+
+  test.each([
+    [10, true],
+    [11, false],
+  ])("at level %i, a discard sets the time of the last drop: %s", (level, isSet) => {
+    const driver = setUp({});
+    driver.do({ op: "raise", level });
+    driver.do(publish(times(2, { to: [10] })));
+    driver.do(discardCopies(10, driver.counts.nextOutboxNumber));
+    expect([driver.counts.dropped, driver.counts.lastDropAtMs > 0]).toEqual([2, isSet]);
+  });
 });
 
 describe("storage and restore", () => {

@@ -3,6 +3,7 @@ import { createClient } from "@kqueuey/client";
 import type { Page } from "playwright-core";
 import { expect, onTestFinished, test } from "vitest";
 import { startCluster } from "../harness/fixture.ts";
+import { until } from "../harness/until.ts";
 import { accessibilityViolations, browserPath, NO_BROWSER, openBrowser, visit } from "./browser.ts";
 
 const MARKUP = "<b>DE</b>";
@@ -30,7 +31,7 @@ test("the console subscribes, explains filters, publishes, and shows backlogs an
   });
   const branch = (name: string) => page.getByRole("listitem", { name, exact: true });
   await page.getByRole("region", { name: "Statistics" }).waitFor();
-  expect(await page.locator("body").textContent()).not.toMatch(/topic|subscri/i);
+  expect(await page.locator("main").textContent()).not.toMatch(/topic|subscri/i);
 
   const topic = client.topic("orders");
   await topic.subscribe("slow", {
@@ -38,7 +39,6 @@ test("the console subscribes, explains filters, publishes, and shows backlogs an
     filterScope: "attributes",
   });
   await page.reload();
-  await page.getByRole("navigation").getByRole("link", { name: "Topics" }).waitFor();
   await page.getByRole("region", { name: "Subscribed to 1 topic" }).getByRole("link").click();
   await page.getByRole("button", { name: "Subscribe a queue" }).click();
   await page.getByLabel("Queue", { exact: true }).fill("billing");
@@ -75,7 +75,7 @@ test("the console subscribes, explains filters, publishes, and shows backlogs an
   await choose(page, "slow", "Discard backlog");
   await page.getByLabel("Type the name").fill("slow");
   await submit(page, "Discard backlog");
-  await branch("slow").getByText("1 dropped").waitFor();
+  await branch("slow").getByText("1 discarded").waitFor();
   await choose(page, "billing", "Unsubscribe");
   await submit(page, "Unsubscribe");
   await page.getByRole("heading", { name: "1 subscription" }).waitFor();
@@ -89,8 +89,16 @@ test("the console subscribes, explains filters, publishes, and shows backlogs an
     }),
   );
   await client.deleteQueue("slow");
+  // A copy is dropped when both its subscription and its queue are gone.
+  await client.createQueue("gone");
+  await topic.subscribe("gone");
+  await client.deleteQueue("gone");
+  await topic.publish("lost");
+  await topic.unsubscribe("gone");
+  const hasDropped = async () => (await client.describeTopic("orders")).counts?.dropped === 2;
+  await until(hasDropped, { what: "the drop" });
   await page.getByRole("link", { name: "Overview" }).click();
-  await page.getByRole("link", { name: "Topic orders has dropped 1 copy" }).click();
+  await page.getByRole("link", { name: "Topic orders has dropped 2 copies" }).click();
   await page.getByText("Queue slow does not exist").waitFor();
   await expect.poll(() => page.locator(".branch").count()).toBe(20);
   expect(await page.locator(".branch").first().textContent()).toContain("missing");

@@ -112,7 +112,9 @@ function Counts({ counts }: { readonly counts: SubscriptionCounts }): ReactNode 
         "branch__backlog",
       )}
       {part(counts.deadLettered, "undeliverable and kept")}
-      {part(counts.dropped, "dropped", "branch__drops")}
+      {counts.lastDroppedAtMs === undefined
+        ? part(counts.dropped, "discarded")
+        : part(counts.dropped, "dropped", "branch__drops")}
     </p>
   );
 }

@@ -180,18 +180,19 @@ export function topicOf(queue: QueueState): TopicState {
 /** Counts the end of a copy for its topic, which the caller has touched, and for its subscription. */
 export function countEnd(core: Core, queue: QueueState, end: CopyEnd): void {
   const { totals, subscriptions } = topicOf(queue);
-  addEnd(totals, end, core.wall);
+  addEnd(core, totals, end);
   core.undeliverable.add(queue.name, end, core.wall);
   // After a disaster recovery, a lane can outlive the record of its subscription.
   const counters = subscriptions.get(end.subscription);
-  if (counters !== undefined) addEnd(counters.totals, end, core.wall);
+  if (counters !== undefined) addEnd(core, counters.totals, end);
 }
 
-function addEnd(totals: CopyTotals, { isStored, cause }: CopyEnd, wallMs: number): void {
+function addEnd(core: Core, totals: CopyTotals, { isStored, cause }: CopyEnd): void {
   if (!isStored) {
     totals.dropped += 1;
     if (cause === "discarded") totals.discarded += 1;
-    totals.lastDropAtMs = wallMs;
+    if (cause !== "discarded" || !core.rules.lastDropIgnoresDiscards)
+      totals.lastDropAtMs = core.wall;
   } else if (cause === undefined) totals.delivered += 1;
   else totals.deadLettered += 1;
 }

@@ -19,7 +19,7 @@ export interface CopyTotals {
   dropped: number;
   /** The part of `dropped` that an operator has discarded. */
   discarded: number;
-  /** In wall-clock ms, or 0 if nothing was dropped. */
+  /** In wall-clock ms, or 0 if nothing was dropped. From feature level 11, a discard does not change it. */
   lastDropAtMs: number;
 }
 

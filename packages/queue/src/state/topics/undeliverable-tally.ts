@@ -25,7 +25,7 @@ export interface UndeliverableCopies {
 export class UndeliverableTally {
   /** The number of dropped copies by cause. */
   readonly dropped: Map<UndeliverableCause, number> = new Map();
-  /** The wall-clock time of the last drop by the stored name of the topic, least recent first. */
+  /** The wall-clock time of the last drop other than a discard, by the stored name of the topic, least recent first. */
   readonly lastDrops: Map<string, number> = new Map();
   readonly #recent = new Map<number, UndeliverableCopies[]>();
 
@@ -42,7 +42,7 @@ export class UndeliverableTally {
     else this.#addRecent("", 0, cause, isStored);
     if (isStored) return;
     this.dropped.set(cause, (this.dropped.get(cause) ?? 0) + 1);
-    if (this.lastDrops.get(topic) === wallMs) return;
+    if (cause === "discarded" || this.lastDrops.get(topic) === wallMs) return;
     this.lastDrops.delete(topic);
     this.lastDrops.set(topic, wallMs);
     const [oldest = ""] = this.lastDrops.keys();

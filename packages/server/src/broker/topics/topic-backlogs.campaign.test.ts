@@ -210,6 +210,23 @@ test("a discard drops a large backlog in steps, and its late retry leaves newer 
   await expect(bench.discard("other")).rejects.toMatchObject({ code: "SUBSCRIPTION_NOT_FOUND" });
 });
 
+test("a discard causes no warning, and does not renew the warning of an earlier drop", async () => {
+  const bench = await Bench.start(1);
+  await bench.set("q", { jobs: { maxMessages: 1 } });
+  await bench.publishEach("t", numbered("m", 15));
+  expect(await bench.discard("q")).toBe(14);
+  const stats = async () => (await bench.describeTopic("t")).stats;
+  expect(await stats()).toMatchObject({ dropped: 14, lastDropAtMs: undefined });
+  expect(await bench.scrape()).not.toContain("kqueuey_topic_last_drop_timestamp_seconds{");
+
+  await bench.subscribe("t", "absent", { dropsCopies: true });
+  await bench.publishEach("t", ["dropped for one queue, and waiting for the other"]);
+  const lastDropAtMs = (await stats())?.lastDropAtMs;
+  expect(lastDropAtMs).toBeDefined();
+  await bench.run((api) => api.discardBacklog(context(), "t", { queue: "q" }));
+  expect(await stats()).toMatchObject({ dropped: 16, lastDropAtMs });
+});
+
 test("a restored cluster delivers the waiting copies, keeps its subscriptions and finishes the draining", async () => {
   const bench = await Bench.start(3, 2);
   await bench.create("left");

@@ -275,12 +275,12 @@ export type SubscriptionCounts = Message<"kqueuey.v1.SubscriptionCounts"> & {
   deadLettered: bigint;
 
   /**
-   * The copies that reached neither the queue nor the dead-letter queue.
+   * The copies that reached neither the queue nor the dead-letter queue, including those that were discarded.
    */
   dropped: bigint;
 
   /**
-   * Unix time.
+   * Unix time. From feature level 11, a discard does not change it.
    */
   lastDroppedAtMs?: bigint | undefined;
 
