@@ -42,7 +42,7 @@ const API_STATES: ReadonlyMap<string, string> = new Map([
 ]);
 const PEEK: RulesOf<PeekOptions> = {
   ...CALL_RULES,
-  state: oneOf("next", "available", "delayed", "in_flight", "all", "dead", "finished"),
+  state: oneOf("next", "available", "ready", "delayed", "in_flight", "all", "dead", "finished"),
   search: isString,
   after: integerInRange({ min: 0, max: Number.MAX_SAFE_INTEGER }),
   limit: integerInRange(RELAXED_LIMITS.peekMessages),

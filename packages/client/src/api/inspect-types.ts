@@ -7,6 +7,7 @@ import type { JobHolder } from "./worker-list-types.ts";
 export type PeekState =
   | "next"
   | "available"
+  | "ready"
   | "delayed"
   | "in_flight"
   | "all"
@@ -20,6 +21,7 @@ export interface PeekOptions extends CallOptions {
    *
    * - `"next"` (default): the messages that receives would get now, in delivery order.
    * - `"available"`, `"delayed"`, `"in_flight"`, `"all"`: the messages in that state, oldest first.
+   * - `"ready"`: the same as `"available"`, in the spelling of {@link PeekedMessage.state}.
    * - `"dead"`: the queue's dead letters.
    * - `"finished"`: the history of a queue that has `historyMs`, newest first, with up to 256 bytes of each body.
    */

@@ -67,3 +67,16 @@ test("message explain prints the explanation, and a next step if there is one", 
     `${paused.text}\nnext: kqueuey queue resume q\n`,
   );
 });
+
+test("message peek and the client accept the state that a peek reports", async () => {
+  const t = setUp();
+  const client = await t.client("q");
+  await client.queue("q").send("hello");
+  const { out } = await t.run("message", "peek", "q", "--state", "ready");
+  expect(out).toMatch(/ available .* hello$/m);
+  expect((await t.run("message", "peek", "q", "--state", "in_flight")).code).toBe(0);
+  for (const state of ["ready", "available"] as const) {
+    const { messages } = await client.peekMessages("q", { state });
+    expect(messages).toMatchObject([{ state: "ready" }]);
+  }
+});

@@ -33,6 +33,11 @@ const STATES: Readonly<Record<string, PeekState>> = {
   dead: "dead",
   all: "all",
 };
+/** `--json` spells these states differently, and its values are accepted too. */
+const JSON_STATES: Readonly<Record<string, PeekState>> = {
+  ready: "available",
+  in_flight: "in_flight",
+};
 const LIMIT_MAX = 1_000;
 /** The maximum number of messages in one response. */
 const PAGE_MAX = 100;
@@ -76,7 +81,7 @@ export function addMessagePeek(parent: Command, context: CliContext): void {
 }
 
 function parseState(text: string): PeekState {
-  const state = Object.hasOwn(STATES, text) ? STATES[text] : undefined;
+  const state = new Map(Object.entries({ ...STATES, ...JSON_STATES })).get(text);
   if (state !== undefined) return state;
   throw new InvalidArgumentError(`Allowed choices are ${Object.keys(STATES).join(", ")}.`);
 }

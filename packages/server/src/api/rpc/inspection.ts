@@ -118,7 +118,8 @@ function queryOf(request: PeekMessagesRequest): Parameters<Broker["peekMessages"
   const { search, groupId } = request;
   const isFiltered = search !== "" || groupId !== "";
   const wanted = request.state || (isFiltered ? "all" : "next");
-  const state = STATES.find((each) => each === wanted);
+  // The client, the command line and the console all call the state `ready` "available".
+  const state = wanted === "available" ? "ready" : STATES.find((each) => each === wanted);
   if (state === undefined) {
     const text = `state is "${request.state}"; it must be one of ${STATES.join(", ")}`;
     throw new KQueueyError("INVALID_ARGUMENT", text);

@@ -26,6 +26,7 @@ export type PeekMessagesRequest = Message<"kqueuey.v1.PeekMessagesRequest"> & {
    * Selects the messages:
    * `next` (the default): those that receives would get next, in that order;
    * `ready`, `delayed`, `in_flight`: those in the given state, oldest first; `all`: those in any state;
+   * `available`: the same as `ready`, which servers before 2.1.0 require;
    * `dead_letters`: all messages in the queue's dead-letter queue;
    * `finished`: the records in the queue's history, newest first, with at most 256 bytes of each body.
    */
@@ -252,7 +253,7 @@ export type PeekedMessage = Message<"kqueuey.v1.PeekedMessage"> & {
   sequence: bigint;
 
   /**
-   * `ready`, `delayed`, `in_flight`, `moving` (being moved to another queue) or `finished`.
+   * `ready` (available), `delayed`, `in_flight`, `moving` (being moved to another queue) or `finished`.
    */
   state: string;
 
@@ -289,7 +290,7 @@ export type PeekedMessage = Message<"kqueuey.v1.PeekedMessage"> & {
   sentAtMs: bigint;
 
   /**
-   * Absent if the message was never received.
+   * The start of the first attempt. Absent if no receive has used an attempt, as a postponed one does not.
    */
   firstReceivedAtMs?: bigint | undefined;
 
@@ -414,7 +415,7 @@ export type ExplainMessageResponse = Message<"kqueuey.v1.ExplainMessageResponse"
 
   /**
    * The machine-readable reason:
-   * `ready`: the next receive gets it; `behind`: it is ready, but other messages come first;
+   * `ready`: the next receive gets it; `behind`: it is available, but other messages come first;
    * `delayed`; `in_flight`: it is leased to a worker; `blocked`: its group waits for another message;
    * `paused`: the queue is paused; `full`: the FIFO queue has reached its in-flight limit;
    * `limited`: a rate limit, a concurrency limit or a hold delays it; `slot`: its slot has a message in flight;
