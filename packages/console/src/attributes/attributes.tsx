@@ -57,10 +57,7 @@ export function AttributeFields({
           }
         />
       ))}
-      {ATTEMPTS.map((row) => (
-        // The key resets the field when a new queue changes its type, and with it its default.
-        <ScalarField key={`${row.name}-${isFifo}`} row={row} value={attempts} />
-      ))}
+      <AttemptsField initial={attempts} />
       <Field
         label="Dead-letter queue"
         hint="Optional: an existing queue that takes the dead letters. Otherwise they stay with this queue."
@@ -78,6 +75,21 @@ export function AttributeFields({
       />
     </>
   );
+}
+
+/** Follows `initial`, which changes with the type of a new queue, only until the user has typed in the field. */
+function AttemptsField({ initial }: { readonly initial: number | undefined }): ReactNode {
+  const [typed, setTyped] = useState<string>();
+  return ATTEMPTS.map(({ name, label, description }) => (
+    <Field key={name} label={label} hint={description}>
+      <input
+        name={name}
+        inputMode="numeric"
+        value={typed ?? (initial || "")}
+        onChange={({ target }) => setTyped(target.value)}
+      />
+    </Field>
+  ));
 }
 
 /** Asks for the number of partitions and, if a FIFO queue needs it for them, for consent to the narrower scope. */

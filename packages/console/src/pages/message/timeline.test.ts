@@ -45,8 +45,28 @@ test("the timeline distinguishes a postponed message from one that was sent with
     timelineOf("orders", message, create(ExplainMessageResponseSchema, fields), undefined).map(
       ({ title }) => title,
     );
-  expect(titles({ postponements: 2 })).toEqual(["Sent", "Postponed", "Delayed"]);
+  expect(titles({ postponements: 2 })).toEqual(["Sent", "Received", "Postponed", "Delayed"]);
   expect(titles({})).toEqual(["Sent", "Delayed"]);
+});
+
+test.each([
+  [{ state: "in_flight" }, "Received, Postponed, Received again, In flight"],
+  [
+    { state: "finished", finished: { outcome: "done", interruptions: 1 } },
+    "Received, Postponed, Interrupted, Received again, Finished: done",
+  ],
+  [{ state: "delayed" }, "First attempt, Postponed, Delayed"],
+  [{ state: "in_flight", receiveCount: 2 }, "First attempt, 2 attempts, Postponed, In flight"],
+])("the timeline of a postponed job with %j is in order", (fields, expected) => {
+  const message = create(PeekedMessageSchema, {
+    receiveCount: 1,
+    firstReceivedAtMs: 15_000n,
+    ...fields,
+  });
+  const explained = create(ExplainMessageResponseSchema, { postponements: 1 });
+  const steps = timelineOf("orders", message, explained, undefined);
+  const titles = steps.filter(({ when }) => when !== "next").map(({ title }) => title);
+  expect(titles.join(", ")).toBe(`Sent, ${expected}`);
 });
 
 test.each([

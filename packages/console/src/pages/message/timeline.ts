@@ -53,14 +53,17 @@ export function timelineOf(
     const text = `It had failed at attempt ${earlier.number}. The count of attempts started again.`;
     steps.push({ title: "Redriven", text, when: "past" });
   }
+  const uncounted = uncountedRunsOf(message, explained);
+  const beginsUncounted = uncounted.length > 0 && hasNoEarlierAttempt(message);
+  if (beginsUncounted) {
+    const text = "The time of a run that used no attempt is not recorded.";
+    steps.push({ title: "Received", text, when: "past" }, ...uncounted);
+  }
   if (firstReceivedAtMs !== undefined) {
     const waited = duration(Number(firstReceivedAtMs) - sentAtMs);
     const text = `${timestamp(Number(firstReceivedAtMs))}, after ${waited}`;
-    steps.push({
-      title: earlier === undefined ? "First received" : "Received again",
-      text,
-      when: "past",
-    });
+    const title = earlier !== undefined || beginsUncounted ? "Received again" : "First attempt";
+    steps.push({ title, text, when: "past" });
   }
   if (receiveCount > 1) {
     const failure = message.job?.attempts.at(-1)?.failure || failureOf(message);
@@ -76,17 +79,40 @@ export function timelineOf(
     const title = `Dead-lettered from ${message.deadLetterSource}`;
     steps.push({ title, text: "It was moved to the dead-letter queue.", when: "past" });
   }
-  if (explained.postponements !== undefined) {
-    const text = "A worker asked to run it later, which does not use an attempt.";
-    steps.push({ title: "Postponed", text, when: "past" });
-  }
-  if ((message.finished?.interruptions ?? 0) > 0) {
-    const text = "The shutdown of a worker ended a run, which did not use an attempt.";
-    steps.push({ title: "Interrupted", text, when: "past" });
+  if (!beginsUncounted) {
+    const order = "It may have happened before the first attempt.";
+    steps.push(...uncounted.map((step) => ({ ...step, text: `${step.text} ${order}` })));
   }
   steps.push(currentStep(message, explained));
   const next = nextStep(message, receivesMax);
   return next === undefined ? steps : [...steps, next];
+}
+
+/** Returns the steps for the runs that used no attempt. The cluster counts such runs, but records no times for them. */
+function uncountedRunsOf(
+  { finished }: PeekedMessage,
+  { postponements }: ExplainMessageResponse,
+): readonly Step[] {
+  const steps: Step[] = [];
+  if (postponements !== undefined) {
+    const text = "A worker asked to run it later, which does not use an attempt.";
+    steps.push({ title: "Postponed", text, when: "past" });
+  }
+  if ((finished?.interruptions ?? 0) > 0) {
+    const text = "The shutdown of a worker ended a run, which did not use an attempt.";
+    steps.push({ title: "Interrupted", text, when: "past" });
+  }
+  return steps;
+}
+
+/** Whether no run before the message's current or last one has used an attempt. */
+function hasNoEarlierAttempt({ state, receiveCount, finished }: PeekedMessage): boolean {
+  const endsWithAttempt =
+    state === "in_flight" ||
+    finished?.wasRunning === true ||
+    finished?.outcome === "done" ||
+    finished?.outcome === "dead";
+  return receiveCount <= (endsWithAttempt ? 1 : 0);
 }
 
 const HELD_BACK: ReadonlySet<string> = new Set(["blocked", "paused", "full", "limited", "slot"]);

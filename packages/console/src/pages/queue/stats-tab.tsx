@@ -31,10 +31,11 @@ export function StatsTab({ description, stats, deadLetters, workers }: StatsTabP
   const onDenied = useCallback(() => setDenied(true), []);
   const mayRead = !isDenied && workers.problem?.kind !== "denied";
   const { running = description.inFlight, oldestJob } = workers.value?.work ?? {};
+  const schedules = description.jobs?.schedules ?? 0;
   const hasHistory = (description.attributes?.jobs?.historyMs ?? 0) > 0;
   return (
     <>
-      {(description.jobs?.schedules ?? 0) > 0 && <PausedSchedules queue={queue} />}
+      {schedules > 0 && <PausedSchedules queue={queue} total={schedules} />}
       <StatsPanel
         label="Statistics"
         queue={queue}
