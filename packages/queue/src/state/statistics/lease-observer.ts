@@ -1,4 +1,4 @@
-/** Tells a leader how attempts continue and end. Followers attach no observer, and nothing here changes the replicated state. */
+/** Tells a leader about leases. Followers attach no observer, and nothing here changes the replicated state. */
 import type { QueueId } from "../../format/ids.ts";
 
 /** An attempt that its worker reported as failed, or whose lease expired. */
