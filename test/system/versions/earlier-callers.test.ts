@@ -55,7 +55,7 @@ test("the command line of the previous release manages queues and messages throu
   });
   await kqueuey(`queue pause ${name}`);
   await kqueuey(`queue resume ${name}`);
-  expect(await kqueuey(`poll ${name} --wait 10s --ack`)).toContain("hello");
+  expect(await kqueuey(`receive ${name} --wait 10s --ack`)).toContain("hello");
   expect(JSON.parse(await kqueuey(`queue show ${name} --json`))).toMatchObject({
     available: 0,
     inFlight: 0,

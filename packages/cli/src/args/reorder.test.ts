@@ -8,7 +8,6 @@ describe("argument order", () => {
     ["--max 7 --json receive q"],
     ["--json receive --max=7 q"],
     ["-m7 receive --json q"],
-    ["-m7 receive --json q"],
     ["-m 7 --json receive -- q"],
   ])("options are accepted before or after the command: %s", async (line) => {
     const t = setUp();

@@ -68,10 +68,9 @@ describe("completion", () => {
   });
 
   it("the bash script passes the line up to the cursor and collects the candidates", () => {
-    const program = `kqueuey() { [[ $4 == "kqueuey receive o" ]] && printf 'one\\ntwo\\n'; }`;
+    const program = `kqueuey() { [[ $4 == "kqueuey send o" ]] && printf 'one\\ntwo\\n'; }`;
     // biome-ignore lint/suspicious/noTemplateCurlyInString: this is bash syntax.
-    const call =
-      'COMP_LINE="kqueuey receive orders" COMP_POINT=17; _kqueuey; echo "${COMPREPLY[*]}"';
+    const call = 'COMP_LINE="kqueuey send orders" COMP_POINT=14; _kqueuey; echo "${COMPREPLY[*]}"';
     const script = `${SCRIPTS.bash}\n${program}\n${call}`;
     expect(execFileSync("bash", ["-c", script], { encoding: "utf8" })).toBe("one two\n");
   });
