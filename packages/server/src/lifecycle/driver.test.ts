@@ -8,13 +8,14 @@ afterEach(() => vi.useRealTimers());
 
 /** Starts a driver whose engine records its runs. `stalledMs` moves the clock without firing the timers. */
 function start(sleepMs: number) {
-  const engine = { sleepMs, stalledMs: 0, runs: 0 };
+  const engine = { sleepMs, stalledMs: 0, runMs: 0, runs: 0 };
   const now = (): number => Date.now() + engine.stalledMs;
   const clock = { monotonicMs: () => monotonic(now()), nowMs: () => wallTime(now()) };
   const driver = new Driver(clock, (error) => expect.unreachable(String(error)));
   driver.start({
     run: () => {
       engine.runs += 1;
+      engine.stalledMs += engine.runMs;
     },
     sleepMs: () => engine.sleepMs,
   });
@@ -58,4 +59,15 @@ test("a stall counts as delay, but a sleep does not", () => {
   vi.advanceTimersByTime(1);
   expect(driver.takeLoopDelayMs()).toBeGreaterThan(600);
   expect(driver.takeLoopDelayMs()).toBe(0);
+});
+
+test("an idle node forgets its longest iteration after two minutes", () => {
+  const { driver, engine } = start(1_000);
+  engine.runMs = 600;
+  vi.advanceTimersByTime(1);
+  engine.runMs = 0;
+  vi.advanceTimersByTime(90_000);
+  expect(driver.longestIteration.wallMs).toBe(600);
+  vi.advanceTimersByTime(31_000);
+  expect(driver.longestIteration.wallMs).toBe(0);
 });

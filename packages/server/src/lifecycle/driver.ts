@@ -123,6 +123,7 @@ export class Driver {
 
   /** The longest engine iteration of the last one to two minutes. */
   get longestIteration(): LongestIteration {
+    this.#advanceWindow(this.#clock.monotonicMs());
     return {
       wallMs: Math.max(this.#longest.wallMs, this.#previousLongest.wallMs),
       cpuMs: Math.max(this.#longest.cpuMs, this.#previousLongest.cpuMs),
@@ -145,15 +146,20 @@ export class Driver {
     }
   };
 
+  /** An idle node may have no long iteration for hours, so a reader advances the window too. */
+  #advanceWindow(nowMs: number): void {
+    if (nowMs < this.#windowEndsMs) return;
+    const isAdjacent = nowMs < this.#windowEndsMs + ITERATION_WINDOW_MS;
+    this.#previousLongest = isAdjacent ? this.#longest : NO_ITERATION;
+    this.#longest = NO_ITERATION;
+    this.#windowEndsMs = (isAdjacent ? this.#windowEndsMs : nowMs) + ITERATION_WINDOW_MS;
+  }
+
   #measure(beganMs: number): void {
     const nowMs = this.#clock.monotonicMs();
     const wallMs = nowMs - beganMs;
     if (wallMs < ITERATION_MIN_MS) return;
-    if (nowMs >= this.#windowEndsMs) {
-      this.#previousLongest = this.#longest;
-      this.#longest = NO_ITERATION;
-      this.#windowEndsMs = nowMs + ITERATION_WINDOW_MS;
-    }
+    this.#advanceWindow(nowMs);
     // CPU time is sampled only periodically and after long iterations, because most iterations are short and frequent.
     const cpuMs = Math.min(wallMs, this.#threadTime() - this.#threadMsBefore);
     if (wallMs <= this.#longest.wallMs && cpuMs <= this.#longest.cpuMs) return;
