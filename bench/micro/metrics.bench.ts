@@ -8,6 +8,7 @@ import { parseArgs } from "node:util";
 import { monotonic } from "@kqueuey/base";
 import { CallAborter } from "../../packages/server/dist/broker/call-signal.js";
 import { CallLog } from "../../packages/server/dist/observe/call-log.js";
+import { NodeHistory } from "../../packages/server/dist/observe/findings/node-history.js";
 import { createLogger } from "../../packages/server/dist/observe/log.js";
 import { CallMetrics } from "../../packages/server/dist/observe/metrics/call-metrics.js";
 import { Histogram } from "../../packages/server/dist/observe/metrics/histogram.js";
@@ -95,6 +96,8 @@ async function timeScrape(queuesMax: number) {
     {
       edges: undefined,
       engine: cluster.node.engine,
+      history: new NodeHistory(cluster.node.engine, new Histogram(), 0),
+      diagnoses: { conditions: [], memoryHolders: [], failingCalls: [], missingQueues: [] },
       calls,
       version: "bench",
       syncTimes: new Histogram(),

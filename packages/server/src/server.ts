@@ -60,6 +60,7 @@ import {
   DISK_FULL,
   LOG_BLOCKED,
 } from "./observe/conditions.ts";
+import { NodeHistory } from "./observe/findings/node-history.ts";
 import type { Logger, RootLogger } from "./observe/log.ts";
 import { CommitTimes } from "./observe/metrics/commit-times.ts";
 import { Histogram } from "./observe/metrics/histogram.ts";
@@ -137,6 +138,7 @@ class ServerNode implements RunningServer {
   readonly #driver: Driver;
   readonly #buffers = createBufferPool();
   readonly #engine: NodeEngine;
+  readonly #history: NodeHistory;
   readonly #settings: ReplicatedSettings;
   readonly #draining: DrainController;
   readonly #members: Members;
@@ -181,6 +183,7 @@ class ServerNode implements RunningServer {
     );
     this.#startReserve = new StartReserve(config.storageDirectory);
     this.#engine = this.#makeEngine();
+    this.#history = new NodeHistory(this.#engine, this.#syncTimes, nodeClock.monotonicMs());
     this.#settings = new ReplicatedSettings(this.#engine, nodeHost);
     this.#access = new NodeAccess(config, {
       onRefusal: this.#callLog.refusals.onRefusal,
@@ -397,6 +400,7 @@ class ServerNode implements RunningServer {
       driver: this.#driver,
       conditions: this.#conditions,
       refusals: this.#callLog.refusals,
+      history: this.#history,
       draining: this.#draining,
       zone: new ZoneRegistrar(
         { id: config.nodeId, zone: config.zone },
@@ -463,6 +467,7 @@ class ServerNode implements RunningServer {
       },
       facts: {
         version: this.#version,
+        history: this.#history,
         syncTimes: this.#syncTimes,
         commitTimes: this.#commits.times,
         isPeerUp: (peer) => this.#peers.isUp(nodeId(peer)),

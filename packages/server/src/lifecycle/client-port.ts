@@ -82,7 +82,7 @@ export interface ClientPortDeps extends NodeBackendDeps {
   /** The metric sources that belong to other components of the node. */
   readonly facts: Pick<
     MetricSources,
-    "version" | "syncTimes" | "commitTimes" | "isPeerUp" | "freeBytes"
+    "version" | "history" | "syncTimes" | "commitTimes" | "isPeerUp" | "freeBytes"
   >;
   /** Called when accepting a connection fails. */
   onAcceptError(error: Error): void;
@@ -165,12 +165,23 @@ export class ClientPort {
   }
 
   async #exposeMetrics(queuesMax: number, names: readonly string[]): Promise<Buffer> {
+    const sources = await this.#metricSources();
+    const metrics = await renderNodeMetrics(sources, queuesMax, names);
+    const comments = formatDiagnoses(Object.values(sources.diagnoses).flat());
+    return comments === "" ? metrics : Buffer.concat([metrics, Buffer.from(comments)]);
+  }
+
+  async #metricSources(): Promise<MetricSources> {
     const { callLog, conditions, engine, facts, health } = this.#deps;
     const { nodeId } = this.#config;
-    const all: MetricSources = {
+    return {
       ...facts,
       edges: await this.#edges?.collectMetrics(),
       engine,
+      diagnoses: diagnose(
+        { engine, conditions, refusals: callLog.refusals },
+        nodeClock.monotonicMs(),
+      ),
       calls: this.#backend.services.calls,
       peers: engine.members.map(({ id }) => id).filter((id) => id !== nodeId),
       monotonicMs: () => nodeClock.monotonicMs(),
@@ -180,13 +191,6 @@ export class ClientPort {
       longestIterationMs: () => health.longestIteration().wallMs,
       memoryBudgetBytes: memoryBudgetOf(this.#config) + (this.#deps.edges?.count ?? 0) * EDGE_BYTES,
     };
-    const metrics = await renderNodeMetrics(all, queuesMax, names);
-    const diagnoses = diagnose(
-      { engine, conditions, refusals: callLog.refusals },
-      all.monotonicMs(),
-    );
-    if (diagnoses.length === 0) return metrics;
-    return Buffer.concat([metrics, Buffer.from(formatDiagnoses(diagnoses))]);
   }
 
   /** Creates the listener, which passes its connections to the edges if there are any. */

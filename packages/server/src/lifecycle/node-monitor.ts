@@ -23,8 +23,9 @@ import { ClockMonitor } from "../observe/clock-monitor.ts";
 import { type Conditions, DISK_FULL } from "../observe/conditions.ts";
 import { checkCounters } from "../observe/counter-limits.ts";
 import { ExpiryLog } from "../observe/expiry-log.ts";
+import type { NodeHistory } from "../observe/findings/node-history.ts";
 import type { Logger } from "../observe/log.ts";
-import { findMessagesInTransit } from "../observe/messages-in-transit.ts";
+import { findStuckMessages } from "../observe/messages-in-transit.ts";
 import type { RecentRefusals } from "../observe/recent-refusals.ts";
 import { UndeliverableLog } from "../observe/undeliverable-log.ts";
 import type { Driver } from "./driver.ts";
@@ -38,9 +39,6 @@ const QUIESCENT_SKIPS_MAX = 4;
  */
 const WALL_MIN_MS = Date.UTC(2025, 0);
 const WALL_MAX_MS = Date.UTC(2100, 0);
-
-/** Messages that have been in transit for longer than this are reported as stuck. */
-const STUCK_AFTER_MS = 60_000;
 
 const LOST_MESSAGES_ADVICE =
   "start any nodes that are down, because they may still have these messages; see kqueuey cluster lost";
@@ -56,6 +54,7 @@ export interface NodeMonitorDeps {
   readonly driver: Driver;
   readonly conditions: Conditions;
   readonly refusals: RecentRefusals;
+  readonly history: NodeHistory;
   readonly draining: DrainController;
   readonly zone: ZoneRegistrar;
   readonly replacements: Pick<Replacements, "check">;
@@ -114,6 +113,7 @@ export class NodeMonitor {
     if (refusal !== undefined) this.#deps.onMisconfigured(refusal);
     this.#deps.backups?.tick();
     conditions.tick();
+    this.#deps.history.tick(nodeClock.monotonicMs());
     void startReserve.ensure(nodeClock.monotonicMs());
   }
 
@@ -184,8 +184,8 @@ export class NodeMonitor {
       count += replica.lost.count;
     }
     conditions.set("messages.lost", count > 0, { count, advice: LOST_MESSAGES_ADVICE });
-    const [oldest] = findMessagesInTransit(engine, nodeClock.monotonicMs());
-    conditions.set("messages.stuck", (oldest?.oldestAgeMs ?? 0) > STUCK_AFTER_MS, { ...oldest });
+    const [oldest] = findStuckMessages(engine, nodeClock.monotonicMs());
+    conditions.set("messages.stuck", oldest !== undefined, { ...oldest });
   }
 
   #checkCopies(): void {

@@ -1,19 +1,17 @@
 /** Explains a node's problems for `kqueuey doctor`. It uses only local state, so it also works without a quorum. */
 import type { MonotonicMs } from "@kqueuey/base";
-import {
-  type Diagnosis,
-  listOf,
-  MEMORY_LOW_PART,
-  ownerOfManagedQueue,
-  toDiagnosis,
-} from "@kqueuey/contract";
+import { type Diagnosis, listOf, ownerOfManagedQueue, toDiagnosis } from "@kqueuey/contract";
 import { isTopicName, type QueueId, topicNameOf } from "@kqueuey/queue";
 import { METADATA_GROUP, type NodeEngine } from "@kqueuey/replica";
 import { clusterHealth, knowledgeOf } from "../broker/status/group-health.ts";
 import type { ConditionName, Conditions } from "./conditions.ts";
 import type { LogFields } from "./log.ts";
+import { findStuckMessages } from "./messages-in-transit.ts";
 import { listNames } from "./name-list.ts";
 import type { RecentRefusals } from "./recent-refusals.ts";
+
+/** Memory is low above this part of the budget. A single queue refuses sends at four fifths. */
+export const MEMORY_LOW_PART = 0.7;
 
 /** The queues of at most this many lost messages are looked up in each replica. */
 const LOST_MESSAGES_MAX = 1_000;
@@ -29,24 +27,33 @@ export interface DiagnosisSources {
   readonly refusals: RecentRefusals;
 }
 
-/** Returns the details of the active conditions, the refused calls, and the queues that are leaderless or missing. */
-export function diagnose(sources: DiagnosisSources, nowMs: MonotonicMs): readonly Diagnosis[] {
+/** The causes of a node's problems, and the queues that they affect. */
+export interface Diagnoses {
+  /** The details of the active conditions. */
+  readonly conditions: readonly Diagnosis[];
+  readonly memoryHolders: readonly Diagnosis[];
+  /** The calls that keep being refused, or that wait for a leader. */
+  readonly failingCalls: readonly Diagnosis[];
+  readonly missingQueues: readonly Diagnosis[];
+}
+
+/** Returns the current diagnoses. */
+export function diagnose(sources: DiagnosisSources, nowMs: MonotonicMs): Diagnoses {
   const { engine, conditions, refusals } = sources;
   const explained = conditions.names
     .filter((condition) => condition !== "calls.refused")
     .map((condition) => {
       const fields = conditions.fieldsOf(condition);
-      const queues = listNames(affectedQueues(engine, condition, fields));
+      const queues = listNames(affectedQueues(engine, condition, fields, nowMs));
       return toDiagnosis({ queues, ...fields, condition });
     });
-  return [
-    ...explained,
-    ...refusals.shortages().map((each) => ({ ...each, condition: "calls.refused" })),
-    ...findMemoryHolders(sources),
-    ...findLeaderless(engine, nowMs),
-    ...refusals.others(),
-    ...findMissingQueues(sources, nowMs),
-  ];
+  const shortages = refusals.shortages().map((each) => ({ ...each, condition: "calls.refused" }));
+  return {
+    conditions: [...explained, ...shortages],
+    memoryHolders: findMemoryHolders(sources),
+    failingCalls: [...findLeaderless(engine, nowMs), ...refusals.others()],
+    missingQueues: findMissingQueues(sources, nowMs),
+  };
 }
 
 function findMissingQueues(
@@ -81,7 +88,10 @@ function affectedQueues(
   engine: NodeEngine,
   condition: ConditionName,
   { groups }: LogFields,
+  nowMs: MonotonicMs,
 ): readonly string[] {
+  if (condition === "messages.stuck")
+    return findStuckMessages(engine, nowMs).map(({ queue }) => queue);
   if (condition === "messages.lost") {
     const lost = [...engine.replicas()].flatMap((replica) => replica.lost.list(LOST_MESSAGES_MAX));
     return lost.map(({ queue }) => queue);

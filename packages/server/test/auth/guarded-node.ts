@@ -19,6 +19,7 @@ import { ClientPort } from "../../src/lifecycle/client-port.ts";
 import { Members } from "../../src/members/members.ts";
 import { CallLog } from "../../src/observe/call-log.ts";
 import { Conditions } from "../../src/observe/conditions.ts";
+import { NodeHistory } from "../../src/observe/findings/node-history.ts";
 import { createLogger } from "../../src/observe/log.ts";
 import { Histogram } from "../../src/observe/metrics/histogram.ts";
 import { MemoryCluster } from "../../src/testing/memory-cluster.ts";
@@ -103,6 +104,7 @@ export async function startGuardedNode(
     },
     facts: {
       version: edges?.version ?? "test",
+      history: new NodeHistory(engine, new Histogram(), nodeHost.monotonicMs()),
       syncTimes: new Histogram(),
       commitTimes: new Histogram(),
       isPeerUp: () => true,

@@ -17,6 +17,7 @@ import { ReplicatedSettings } from "../../broker/queues/replicated-settings.ts";
 import { recordBackup } from "../../broker/settings/last-backup.ts";
 import { nodeClock } from "../../host/clock.ts";
 import { raiseLevel } from "../../members/feature-level.ts";
+import { NodeHistory } from "../../observe/findings/node-history.ts";
 import { CallMetrics } from "../../observe/metrics/call-metrics.ts";
 import { METRICS } from "../../observe/metrics/catalogue.ts";
 import { Histogram } from "../../observe/metrics/histogram.ts";
@@ -39,6 +40,8 @@ async function expose(
     {
       edges: undefined,
       engine: node.engine,
+      history: new NodeHistory(node.engine, syncTimes, 0),
+      diagnoses: { conditions: [], memoryHolders: [], failingCalls: [], missingQueues: [] },
       calls,
       version: "1.2.3",
       syncTimes,

@@ -20,6 +20,11 @@ export const METRICS = {
     help: "1 while the node has the given non-fatal problem. The troubleshooting guide says what to do.",
     labels: ["condition"],
   },
+  kqueuey_finding: {
+    type: "gauge",
+    help: "1 while the given check of the node finds a problem, and 0 while it passes. A check that has nothing to measure has no series. kqueuey doctor shows the details.",
+    labels: ["finding", "peer", "group", "kind"],
+  },
 
   kqueuey_call_seconds: {
     type: "histogram",

@@ -37,6 +37,20 @@ export class Histogram {
     this.#sumMs += sumMs;
   }
 
+  /** Returns a histogram with the current contents. */
+  copy(): Histogram {
+    const copy = new Histogram();
+    copy.#counts.set(this.#counts);
+    copy.#sumMs = this.#sumMs;
+    return copy;
+  }
+
+  /** Counts the durations in the buckets whose upper bound exceeds `ms`. It is exact if `ms` is a bound. */
+  countAbove(ms: number): number {
+    const isAbove = (at: number): boolean => (BOUNDS_MS[at] ?? Number.POSITIVE_INFINITY) > ms;
+    return this.#counts.reduce((sum, count, at) => (isAbove(at) ? sum + count : sum), 0);
+  }
+
   get sumSeconds(): number {
     return this.#sumMs / 1_000;
   }

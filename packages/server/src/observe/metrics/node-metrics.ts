@@ -1,15 +1,13 @@
 /** Collects all of a node's Prometheus metrics on each scrape. */
-import { getHeapStatistics } from "node:v8";
-import type { MonotonicMs } from "@kqueuey/base";
 import { isMoving } from "@kqueuey/contract";
 import type { NodeEngine, Replica } from "@kqueuey/replica";
 import { METADATA_GROUP, REPLICA_BEHIND, UNREADY } from "@kqueuey/replica";
 import { lastBackup } from "../../broker/settings/last-backup.ts";
 import { clusterHealth, knowledgeOf } from "../../broker/status/group-health.ts";
-import { memoryLimits } from "../../host/memory.ts";
 import { CONDITION_NAMES, LOG_BLOCKED } from "../conditions.ts";
+import { judgeNode } from "../findings/node-checks.ts";
+import { type FactSources, type NodeFacts, readNodeFacts } from "../findings/node-facts.ts";
 import type { CallMetrics } from "./call-metrics.ts";
-import { addDiskMetrics } from "./disk-metrics.ts";
 import { Exposition } from "./exposition.ts";
 import type { Histogram } from "./histogram.ts";
 import { addLedQueueMetrics } from "./queue-metrics.ts";
@@ -25,8 +23,7 @@ export interface EdgeUsage {
 }
 
 /** The components from which the metrics are read. */
-export interface MetricSources {
-  readonly engine: NodeEngine;
+export interface MetricSources extends FactSources {
   readonly calls: CallMetrics;
   readonly version: string;
   /** The latencies of write-ahead log syncs. */
@@ -35,18 +32,12 @@ export interface MetricSources {
   readonly commitTimes: Histogram;
   /** The ids of the other nodes. */
   readonly peers: readonly number[];
-  monotonicMs(): MonotonicMs;
   isPeerUp(peer: number): boolean;
   conditions(): readonly string[];
   unreadyReason(): string | undefined;
   connections(): number;
-  longestIterationMs(): number;
-  /** The estimated memory use of a busy node with this configuration. */
-  readonly memoryBudgetBytes: number;
   /** Undefined if the node has no edges. */
   readonly edges: EdgeUsage | undefined;
-  /** Resolves with undefined if the free space cannot be read. */
-  freeBytes(): Promise<number | undefined>;
 }
 
 /**
@@ -58,7 +49,8 @@ export async function renderNodeMetrics(
   queuesMax: number,
   names: readonly string[] = [],
 ): Promise<Buffer> {
-  const freeBytes = await withDiskTimeout(sources.freeBytes());
+  // The findings and the raw metrics come from one reading, so that they never contradict each other.
+  const facts = await readNodeFacts(sources);
   const exposition = new Exposition();
   exposition.add("kqueuey_build_info", 1, {
     version: sources.version,
@@ -69,49 +61,49 @@ export async function renderNodeMetrics(
   for (const condition of [...CONDITION_NAMES, LOG_BLOCKED, UNREADY, REPLICA_BEHIND]) {
     exposition.add("kqueuey_condition", active.has(condition) ? 1 : 0, { condition });
   }
+  addFindings(exposition, facts);
   sources.calls.collect(exposition);
-  addClusterMetrics(exposition, sources);
+  addClusterMetrics(exposition, sources, facts);
   for (const replica of sources.engine.replicas()) addReplicaMetrics(exposition, replica);
+  for (const { peer, group, entries } of facts.lags) {
+    const labels = {
+      peer: String(peer),
+      ...(group !== METADATA_GROUP && { group: String(group) }),
+    };
+    exposition.add("kqueuey_peer_lag_entries", entries, labels);
+  }
   const selection = { queuesMax, names: new Set(names) };
   await addLedQueueMetrics(exposition, sources, selection);
   await addTopicMetrics(exposition, sources, selection);
   exposition.add("kqueuey_log_syncs_total", sources.engine.log.syncs);
   exposition.addHistogram("kqueuey_log_sync_seconds", sources.syncTimes);
   exposition.addHistogram("kqueuey_commit_seconds", sources.commitTimes);
-  if (freeBytes !== undefined) exposition.add("kqueuey_disk_free_bytes", freeBytes);
-  addDiskMetrics(exposition, sources.engine);
+  if (facts.freeBytes !== undefined) exposition.add("kqueuey_disk_free_bytes", facts.freeBytes);
+  for (const { bytes, ...labels } of facts.largest)
+    exposition.add("kqueuey_largest_stored_bytes", bytes, labels);
   addMaintenanceMetrics(exposition, sources.engine);
   exposition.add("kqueuey_connections", sources.connections());
-  exposition.add("kqueuey_loop_iteration_max_seconds", sources.longestIterationMs() / 1_000);
-  exposition.add("kqueuey_memory_budget_bytes", sources.memoryBudgetBytes);
-  const { retainedBytes, budgetBytes } = sources.engine.memory;
-  exposition.add("kqueuey_job_memory_bytes", retainedBytes);
-  exposition.add(
-    "kqueuey_job_memory_limit_bytes",
-    Math.min(budgetBytes, memoryLimits().processBytes),
-  );
-  addProcessMetrics(exposition, sources.edges);
+  exposition.add("kqueuey_loop_iteration_max_seconds", facts.longestIterationMs / 1_000);
+  addProcessMetrics(exposition, sources, facts);
   return exposition.bytes();
 }
 
-/** A scrape must not hang on the disk, because a hung disk is when metrics are needed most. */
-const DISK_TIMEOUT_MS = 1_000;
-
-async function withDiskTimeout<T>(promise: Promise<T>): Promise<T | undefined> {
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<undefined>((resolve) => {
-    timer = setTimeout(resolve, DISK_TIMEOUT_MS, undefined);
-  });
-  return Promise.race([promise, late]).finally(() => clearTimeout(timer));
+/** A check that names several causes has one series for each set of labels. */
+function addFindings(exposition: Exposition, facts: NodeFacts): void {
+  const bySeries = new Map(
+    judgeNode(facts).map((each) => [JSON.stringify([each.kind, each.labels]), each]),
+  );
+  for (const { kind, isFound, labels } of bySeries.values())
+    exposition.add("kqueuey_finding", isFound ? 1 : 0, { finding: kind, ...labels });
 }
 
 /** Adds the metrics that describe the node as a whole, and those that only group 0's leader reports. */
-function addClusterMetrics(exposition: Exposition, sources: MetricSources): void {
+function addClusterMetrics(exposition: Exposition, sources: MetricSources, facts: NodeFacts): void {
   const { engine } = sources;
   const replica = engine.replica(METADATA_GROUP);
   if (replica === undefined) return;
   exposition.add("kqueuey_leader", replica.isLeader ? 1 : 0);
-  const cutPeers = new Set<number>(engine.health.cutPeers());
+  const cutPeers = new Set(facts.cutPeers);
   for (const peer of sources.peers) {
     exposition.add("kqueuey_peer_up", sources.isPeerUp(peer) ? 1 : 0, { peer: String(peer) });
     exposition.add("kqueuey_peer_link_cut", cutPeers.has(peer) ? 1 : 0, { peer: String(peer) });
@@ -123,10 +115,9 @@ function addClusterMetrics(exposition: Exposition, sources: MetricSources): void
   exposition.add("kqueuey_bodies_bytes", sumOf("bodySegmentBytes"));
   if (!replica.isLeader) return;
   const reports = engine.reports(sources.monotonicMs());
-  for (const { id, roundTripMs } of reports) {
-    if (roundTripMs === undefined) continue;
-    exposition.add("kqueuey_peer_round_trip_seconds", Math.round(roundTripMs * 1_000) / 1e6, {
-      peer: String(id),
+  for (const { peer, ms } of facts.cluster?.roundTrips ?? []) {
+    exposition.add("kqueuey_peer_round_trip_seconds", Math.round(ms * 1_000) / 1e6, {
+      peer: String(peer),
     });
   }
   const backup = lastBackup({ get: (name) => replica.machine.setting(name) });
@@ -162,12 +153,6 @@ function addReplicaMetrics(exposition: Exposition, replica: Replica): void {
   exposition.add("kqueuey_messages_expired_total", replica.machine.expired, labels);
   for (const [kind, count] of Object.entries(replica.machine.earlyEvictions))
     exposition.add("kqueuey_early_evictions_total", count, { kind, ...labels });
-  if (!isLeader) return;
-  for (const { id, match } of status.peers) {
-    if (id === status.id) continue;
-    const lag = Math.max(0, status.lastIndex - match);
-    exposition.add("kqueuey_peer_lag_entries", lag, { peer: String(id), ...labels });
-  }
 }
 
 function addMaintenanceMetrics(exposition: Exposition, { scrub, erasure }: NodeEngine): void {
@@ -179,21 +164,24 @@ function addMaintenanceMetrics(exposition: Exposition, { scrub, erasure }: NodeE
   exposition.add("kqueuey_erasure_rewritten_bytes_total", erasure.rewrittenBytes);
 }
 
-function addProcessMetrics(exposition: Exposition, edges: EdgeUsage | undefined): void {
+function addProcessMetrics(
+  exposition: Exposition,
+  { edges }: MetricSources,
+  { memory }: NodeFacts,
+): void {
   exposition.add("kqueuey_edges", edges?.running ?? 0);
   exposition.add("kqueuey_edge_failures_total", edges?.failures ?? 0);
-  const { processBytes, heapBytes } = memoryLimits();
-  exposition.add("kqueuey_memory_limit_bytes", processBytes);
-  exposition.add("kqueuey_heap_limit_bytes", heapBytes);
-  exposition.add("kqueuey_heap_used_bytes", getHeapStatistics().used_heap_size);
+  exposition.add("kqueuey_memory_budget_bytes", memory.estimate);
+  exposition.add("kqueuey_job_memory_bytes", memory.state);
+  exposition.add("kqueuey_job_memory_limit_bytes", memory.stateLimit);
+  exposition.add("kqueuey_memory_limit_bytes", memory.limit);
+  exposition.add("kqueuey_heap_limit_bytes", memory.heapLimit);
+  exposition.add("kqueuey_heap_used_bytes", memory.heap);
   const { active, idle } = performance.eventLoopUtilization();
   exposition.add("kqueuey_loop_seconds_total", active / 1_000, { state: "active" });
   exposition.add("kqueuey_loop_seconds_total", idle / 1_000, { state: "idle" });
   const { user, system } = process.cpuUsage();
   exposition.add("process_cpu_seconds_total", (user + system) / 1e6 + (edges?.cpuSeconds ?? 0));
-  exposition.add(
-    "process_resident_memory_bytes",
-    process.memoryUsage.rss() + (edges?.residentBytes ?? 0),
-  );
+  exposition.add("process_resident_memory_bytes", memory.resident);
   exposition.add("process_start_time_seconds", performance.timeOrigin / 1_000);
 }

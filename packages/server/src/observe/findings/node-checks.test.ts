@@ -1,0 +1,157 @@
+/** Tests the thresholds of a node's checks, and that the alert rules agree with them. */
+import { expect, test } from "vitest";
+import { Histogram } from "../metrics/histogram.ts";
+import { findingsOf, NODE_CHECKS } from "./node-checks.ts";
+import { loopUtilizationOf, type MemoryFacts, type NodeFacts } from "./node-facts.ts";
+import type { Sample } from "./node-history.ts";
+
+const MIB = 2 ** 20;
+const GIB = 2 ** 30;
+const HOUR_MS = 3_600_000;
+
+function sample(
+  atMs: number,
+  { fast = 0, slow = 0, active = 0, result = 0, history = 0 } = {},
+): Sample {
+  const syncTimes = new Histogram();
+  for (let count = 0; count < fast + slow; count++) syncTimes.observe(count < fast ? 100 : 101);
+  const evictions = new Map(Object.entries({ result, history }));
+  return { atMs, syncTimes, loop: { active, idle: atMs - active }, evictions };
+}
+
+const MEMORY: MemoryFacts = {
+  resident: 100 * MIB,
+  limit: 1_000 * MIB,
+  estimate: 768 * MIB,
+  heap: 50 * MIB,
+  heapLimit: 500 * MIB,
+  state: 0,
+  stateLimit: 200 * MIB,
+};
+const CLUSTER = { roundTrips: [{ peer: 2, ms: 1 }], backupAgeMs: 0, areBackupsFailing: false };
+const HEALTHY: NodeFacts = {
+  uptimeMs: HOUR_MS,
+  now: sample(HOUR_MS, { fast: 1 }),
+  past: [sample(0)],
+  freeBytes: 100 * GIB,
+  largest: [],
+  memory: MEMORY,
+  longestIterationMs: 0,
+  scrub: { progress: 1, passes: 1, corruptEntries: 0 },
+  erasureOverdueMs: 0,
+  cutPeers: [],
+  lags: [{ peer: 2, group: 0, entries: 0 }],
+  cluster: CLUSTER,
+  diagnoses: { failingCalls: [], memoryHolders: [] },
+};
+
+function problemsOf(facts: Partial<NodeFacts>) {
+  return findingsOf(1, { ...HEALTHY, ...facts }).filter(({ next }) => next !== undefined);
+}
+
+const memory = (changes: Partial<MemoryFacts>) => ({ memory: { ...MEMORY, ...changes } });
+const roundTrips = (...all: number[]) => ({
+  cluster: { ...CLUSTER, roundTrips: all.map((ms, at) => ({ peer: at + 2, ms })) },
+});
+
+test("a healthy leader passes every check, and says for how long it has had evidence", () => {
+  expect(findingsOf(1, HEALTHY)).toEqual(
+    Object.keys(NODE_CHECKS).map((kind) => ({
+      kind,
+      severity: "ok",
+      subject: kind === "backup.old" ? "cluster" : "node 1",
+      what: expect.any(String),
+      evidenceMs: HOUR_MS,
+    })),
+  );
+});
+
+// Each state is at its threshold with an excess of 0, and just beyond it with an excess of 1.
+test.each<readonly [string, string, (excess: number) => Partial<NodeFacts>]>([
+  ["disk.low", "warning", (excess) => ({ freeBytes: 2 * GIB - excess })],
+  [
+    "disk.low",
+    "warning",
+    (excess) => ({ largest: [{ kind: "queue", name: "q", bytes: 400 * GIB + excess }] }),
+  ],
+  ["disk.unresponsive", "warning", (excess) => (excess > 0 ? { freeBytes: undefined } : {})],
+  ["disk.slow", "warning", (excess) => ({ now: sample(HOUR_MS, { slow: 4 + excess }) })],
+  [
+    "disk.slow",
+    "warning",
+    (excess) => ({ now: sample(HOUR_MS, { fast: 990 - excess, slow: 10 }) }),
+  ],
+  [
+    "scrub.corruption",
+    "ok",
+    (excess) => ({ scrub: { progress: 1, passes: 1, corruptEntries: excess } }),
+  ],
+  ["erasure.late", "warning", (excess) => ({ erasureOverdueMs: 48 * HOUR_MS + excess })],
+  ["loop.stalled", "warning", (excess) => ({ longestIterationMs: 500 + excess })],
+  ["memory.high", "critical", (excess) => memory({ resident: 900 * MIB + excess })],
+  ["heap.high", "warning", (excess) => memory({ heap: 400 * MIB + excess })],
+  ["budget.high", "warning", (excess) => memory({ state: 140 * MIB + excess })],
+  ["memory.overcommitted", "warning", (excess) => memory({ estimate: 1_000 * MIB + excess })],
+  ["memory.overcommitted", "warning", (excess) => memory({ heapLimit: 1_000 * MIB + excess })],
+  [
+    "records.evicted",
+    "warning",
+    (excess) => ({ now: sample(HOUR_MS, { history: 9, result: excess }) }),
+  ],
+  ["peer.cut", "warning", (excess) => ({ cutPeers: excess > 0 ? [3] : [] })],
+  ["peer.distant", "warning", (excess) => roundTrips(80, 1, 80, 20 + excess)],
+  [
+    "peer.lagging",
+    "warning",
+    (excess) => ({ lags: [{ peer: 2, group: 1, entries: 100_000 + excess }] }),
+  ],
+  [
+    "backup.old",
+    "ok",
+    (excess) => ({ cluster: { ...CLUSTER, backupAgeMs: 26 * HOUR_MS + excess } }),
+  ],
+])("%s is found only beyond its threshold, with the severity %s", (kind, severity, state) => {
+  expect(problemsOf(state(0))).toEqual([]);
+  expect(problemsOf(state(1))).toMatchObject([{ kind, severity }]);
+});
+
+test("a nearly full disk is reported with its largest queues and topics", () => {
+  const largest = [
+    { kind: "queue", name: "orders.fifo", bytes: GIB },
+    { kind: "topic", name: "events", bytes: 3 * MIB },
+  ] as const;
+  expect(problemsOf({ freeBytes: GIB / 2, largest })[0]?.what).toBe(
+    "0.5 GiB of free disk space; the most bytes are in queue orders.fifo (1.0 GiB), topic events (3 MiB)",
+  );
+});
+
+test("a disk is judged by the last five minutes, and not at all if they have no fsync", () => {
+  const slowDisk = (past: Sample, now: Sample) =>
+    findingsOf(1, { ...HEALTHY, past: [sample(0), past], now }).find(
+      ({ kind }) => kind === "disk.slow",
+    );
+  const before = sample(HOUR_MS - 300_000, { fast: 5_000, slow: 50 });
+  expect(slowDisk(before, sample(HOUR_MS, { fast: 5_000, slow: 55 }))?.severity).toBe("warning");
+  expect(slowDisk(before, sample(HOUR_MS, { fast: 5_001, slow: 50 }))?.severity).toBe("ok");
+  expect(slowDisk(before, { ...before, atMs: HOUR_MS })).toBeUndefined();
+});
+
+test("the evictions that a restarted node replays are not reported again", () => {
+  const starting = { ...sample(0), evictions: undefined };
+  expect(problemsOf({ past: [starting], now: sample(9_000, { result: 7 }) })).toEqual([]);
+});
+
+test("a cluster without a backup gets a note, whose advice depends on its automatic backups", () => {
+  const noteOf = (areBackupsFailing: boolean) =>
+    problemsOf({ cluster: { ...CLUSTER, backupAgeMs: undefined, areBackupsFailing } });
+  expect(noteOf(false)).toMatchObject([
+    { severity: "ok", next: expect.stringContaining("backupTo") },
+  ]);
+  expect(noteOf(true)).toMatchObject([{ next: "resolve the warnings about automatic backups" }]);
+});
+
+test("the utilization of the event loop covers at least five seconds", () => {
+  const now = sample(11_000, { active: 1_100 });
+  expect(loopUtilizationOf({ ...HEALTHY, now, past: [sample(0), sample(10_000)] })).toBe(0.1);
+  expect(loopUtilizationOf({ ...HEALTHY, now, past: [sample(10_000)] })).toBeUndefined();
+});
