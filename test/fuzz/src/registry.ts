@@ -14,6 +14,7 @@ import { logEntries } from "./targets/log-entries.ts";
 import { peerFrames } from "./targets/peer-frames.ts";
 import { peerInjection } from "./targets/peer-injection.ts";
 import { peerPort } from "./targets/peer-port.ts";
+import { peerReplies } from "./targets/peer-replies.ts";
 import { raftMessagesTarget } from "./targets/raft-messages.ts";
 import { receipts } from "./targets/receipts.ts";
 import { rpcBodies } from "./targets/rpc-bodies.ts";
@@ -33,6 +34,7 @@ export const TARGETS: readonly Target[] = [
   handshake,
   raftMessagesTarget,
   peerInjection,
+  peerReplies,
   logEntries,
   commands,
   bodyRecords,
