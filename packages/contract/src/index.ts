@@ -47,16 +47,7 @@ export {
   rangeWhenOn,
   SCALAR_ATTRIBUTES,
 } from "./attribute-lists.ts";
-export type { Backlog } from "./backlog.ts";
-export {
-  BACKLOGS_EXAMINED_MAX,
-  describeBacklogLimit,
-  diagnoseBacklog,
-  isOldBacklog,
-  rankBacklogs,
-  scanBacklogs,
-  scanStalledParents,
-} from "./backlog.ts";
+export { describeBacklogLimit } from "./backlog-limits.ts";
 export {
   BATCH_KEY_WINDOW_MS,
   checkBatchKey,
@@ -81,7 +72,6 @@ export {
   parseDiagnoses,
   toDiagnosis,
 } from "./diagnosis.ts";
-export type { QueueDiagnosis } from "./diagnosis-facts.ts";
 export { escapeDisplayControls, startOfText } from "./display-controls.ts";
 export { editDistance } from "./edit-distance.ts";
 export { decodeErrorPayload, encodeErrorPayload, errorToDetail } from "./error-detail.ts";
@@ -133,7 +123,6 @@ export {
   QUEUE_NAME_LENGTH_MAX,
   RECEIPT_HANDLE_LENGTH_MAX,
 } from "./ids.ts";
-export { isGroupBlocked, peeksForDiagnosis } from "./job-diagnosis.ts";
 export {
   isScheduleName,
   JOB_LIMITS,
@@ -149,7 +138,6 @@ export {
   REQUEST_ID_WINDOW_MS,
   STRICT_LIMITS,
 } from "./limits.ts";
-export { isLosingJobs } from "./loss-diagnosis.ts";
 export {
   AUDIT_SENDER,
   attemptsOf,
@@ -196,17 +184,8 @@ export {
 } from "./quantities.ts";
 export type { AttributeName, JobAttributeName } from "./queue-attributes.ts";
 export { QUEUE_ATTRIBUTES } from "./queue-attributes.ts";
-export {
-  diagnoseQueue,
-  isLiveWorker,
-  mayNeedDiagnosis,
-  stateOfWorker,
-} from "./queue-diagnosis.ts";
-export type { DiagnosedMessage } from "./queue-evidence.ts";
 export type { QueueFeature, QueueKind } from "./queue-features.ts";
 export { excludedBy, QUEUE_FEATURES, whyUnsupported } from "./queue-features.ts";
-export type { QueueRankings } from "./queue-rankings.ts";
-export { RANKED_QUEUES_SHOWN, rankQueues } from "./queue-rankings.ts";
 export { redact } from "./redaction.ts";
 export type { PartitionKey } from "./routes.ts";
 export { groupOfReceipt, routeOfRequestId } from "./routes.ts";
@@ -317,3 +296,4 @@ export {
 } from "./wire/send.ts";
 export type { HotWorkerReport } from "./wire/worker-report.ts";
 export { WireWriter } from "./wire/writer.ts";
+export { isLiveWorker, stateOfWorker } from "./worker-state.ts";

@@ -115,6 +115,7 @@ export const METHOD = {
   listSubscriptions: 71,
   discardBacklog: 72,
   completeBatch: 73,
+  getQueueHealth: 74,
 } as const;
 
 /** The name of a stream method. */

@@ -159,7 +159,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 25,
-    schemas: "7e0758f4f7c32ca7",
-    summary: "Findings.",
+    schemas: "8806c41766730802",
+    summary: "Findings, GetQueueHealth, and the failed messages of a queue.",
   },
 ];

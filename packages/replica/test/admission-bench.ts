@@ -97,7 +97,11 @@ export class AdmissionBench {
           },
           remove: (context) => this.reads.delete(context),
         },
-        samples: { read: () => ({ ageMs: 0, samples: [] }), recentFailures: () => undefined },
+        samples: {
+          read: () => ({ ageMs: 0, samples: [] }),
+          recentFailures: () => undefined,
+          countedMs: () => 0,
+        },
         receives: {
           roster: { onReport: () => undefined },
           hasStoppedLeasing: () => false,
@@ -112,7 +116,7 @@ export class AdmissionBench {
           readBodies: (_refs, done) => done([]),
           waitingFor: () => 0,
           workersOf: () => ({ recent: 0, watching: 0 }),
-          work: { execute: () => ({ kind: "no-queue" }) },
+          work: { execute: () => ({ kind: "no-queue" }), ledMs: () => 0 },
           lastReceiveMs: () => undefined,
         },
         memory: {

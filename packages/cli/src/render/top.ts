@@ -2,10 +2,10 @@
 import type { ClusterStatus, QueueStatsSort } from "@kqueuey/client";
 import { dataGroupsOf, describeGroup, formatNames, isMoving, showsGroups } from "@kqueuey/contract";
 import { formatDeadLetterCounts, formatDeadLetters, type OwnerPage } from "./dead-letters.ts";
+import { type Diagnoses, diagnosisLines } from "./diagnoses.ts";
 import { formatShortDuration } from "./progress.ts";
 import { formatRole } from "./role.ts";
-import { formatCount, renderTable } from "./table.ts";
-import { type Diagnoses, diagnosisLines } from "./workers.ts";
+import { escapeControls, formatCount, renderTable } from "./table.ts";
 
 /** The data of one frame. */
 export interface TopView {
@@ -77,10 +77,7 @@ export function renderTop(view: TopView, size: ScreenSize | undefined): string {
 }
 
 /** Returns the lines of the diagnoses. On a terminal, they are wrapped and take up at most a third of the rows. */
-function notesOf(
-  { diagnoses, unexamined }: Diagnoses,
-  size: ScreenSize | undefined,
-): readonly string[] {
+function notesOf({ diagnoses, notes }: Diagnoses, size: ScreenSize | undefined): readonly string[] {
   const lines: string[] = [];
   const row = new RegExp(size === undefined ? ".+" : `.{1,${Math.max(1, size.columns)}}`, "gs");
   for (const [at, diagnosis] of diagnoses.entries()) {
@@ -95,7 +92,7 @@ function notesOf(
     }
     lines.push(...added);
   }
-  if (unexamined > 0) lines.push(`queues that were not examined: ${formatCount(unexamined)}`);
+  lines.push(...notes.map(escapeControls));
   return lines.length === 0 ? lines : [...lines, ""];
 }
 

@@ -1,15 +1,8 @@
-/** Renders workers, the holders of messages, and the diagnoses of queues. */
+/** Renders workers and the holders of messages. */
 import type { JobHolder, ListedWorker } from "@kqueuey/client";
-import { formatNames, type QueueDiagnosis, stateOfWorker } from "@kqueuey/contract";
+import { formatNames, stateOfWorker } from "@kqueuey/contract";
 import { formatShortDuration } from "./progress.ts";
-import { escapeControls, formatCount, renderTable } from "./table.ts";
-
-/** The diagnoses of several queues, most urgent first. */
-export interface Diagnoses {
-  readonly diagnoses: readonly (QueueDiagnosis & { readonly queue: string })[];
-  /** The number of queues that may have a problem, but whose workers were not examined. */
-  readonly unexamined: number;
-}
+import { formatCount, renderTable } from "./table.ts";
 
 /** How many characters of an error the table shows. */
 const ERROR_LENGTH = 40;
@@ -56,14 +49,6 @@ export function describeHolder({
     ? "waiting for a handler"
     : `running for ${formatShortDuration(runningMs)}`;
   return `${isCancelled ? "cancelled, but still " : ""}${state} on ${worker}`;
-}
-
-/** Returns the three lines of a diagnosis. */
-export function diagnosisLines(
-  queue: string,
-  { cause, facts, next }: QueueDiagnosis,
-): readonly string[] {
-  return [`${queue}: ${cause}`, `  ${facts}`, `  next: ${next}`].map(escapeControls);
 }
 
 function formatAgo(ms: number | undefined): string | undefined {

@@ -189,12 +189,7 @@ export class Inspector {
       options,
     );
     return {
-      queues: response.queues.map((stats) => ({
-        name: stats.queue,
-        isPaused: stats.isPaused,
-        deadLetterQueue: stats.deadLetterQueue,
-        ...statsOf(stats),
-      })),
+      queues: response.queues.map(queueRowOf),
       found: response.found,
       total: statsOf(response.total),
       ...(response.ownerTotal && { ownerTotal: statsOf(response.ownerTotal) }),
@@ -238,6 +233,12 @@ export class Inspector {
       ...others,
     }));
   }
+}
+
+/** Converts the statistics of one queue. */
+export function queueRowOf(stats: StatsMessage): QueueStatsPage["queues"][number] {
+  const { queue: name, isPaused, deadLetterQueue } = stats;
+  return { name, isPaused, deadLetterQueue, ...statsOf(stats) };
 }
 
 function statsOf(stats: StatsMessage | undefined): QueueStats {

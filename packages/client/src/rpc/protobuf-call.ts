@@ -33,6 +33,7 @@ const METHODS: Readonly<Record<ProtobufMethod, Pick<Call<unknown>, "mutates">>> 
   peekMessages: { mutates: false },
   explainMessage: { mutates: false },
   listQueueStats: { mutates: false },
+  getQueueHealth: { mutates: false },
   getQueueHistory: { mutates: false },
   listMessageGroups: { mutates: false },
   findMessages: { mutates: false },

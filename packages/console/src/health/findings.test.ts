@@ -1,13 +1,8 @@
-/** Tests the findings that the console derives from the cluster status and queue statistics. */
+/** Tests the findings that the console derives from the cluster status. */
 import { create, type MessageInitShape } from "@bufbuild/protobuf";
-import {
-  AUDIT_SENDER,
-  type NodeStatusSchema,
-  QueueStatsSchema,
-  StatusResponseSchema,
-} from "@kqueuey/contract";
+import { type NodeStatusSchema, StatusResponseSchema } from "@kqueuey/contract";
 import { describe, expect, test } from "vitest";
-import { clusterFindings, queueFindings } from "./findings.ts";
+import { clusterFindings } from "./findings.ts";
 
 type Node = MessageInitShape<typeof NodeStatusSchema>;
 
@@ -63,51 +58,4 @@ describe("clusterFindings", () => {
       "warning: Node 1 reports moon.full",
     ]);
   });
-});
-
-test("a limit at work ranks below a missing worker, and the audit queue needs no worker", () => {
-  const old = { available: 5, oldestMs: 300_000n };
-  const queues = [
-    { queue: "limited", ...old, workers: 1, limitedBy: "rate" },
-    { queue: "audit", ...old },
-    { queue: "forgotten", ...old },
-  ].map((stats) => create(QueueStatsSchema, stats));
-  const first = { id: "1", state: "ready", sender: AUDIT_SENDER, receiveCount: 0, sentAtMs: 0 };
-  const listOf = (attributes: object) => ({
-    peeked: { states: "all", atMs: 0, messages: [{ ...first, attributes }] },
-  });
-  const lists = new Map([
-    ["audit", listOf([])],
-    ["forgotten", listOf([{ name: "kqueuey.schedule" }])],
-  ]);
-  expect(queueFindings(queues, lists).map(({ title }) => title)).toEqual([
-    "forgotten: no worker is receiving",
-    "limited: the queue is held back by its rate limit",
-  ]);
-});
-
-test("queues whose messages are not being delivered are reported, most severe first", () => {
-  const busy = { available: 5, oldestMs: 300_000n, receivedPerSecond: 4 };
-  const queues = [
-    { queue: "busy", ...busy },
-    { queue: "forgotten", ...busy, receivedPerSecond: 0 },
-    { queue: "forgotten-dead", ...busy, receivedPerSecond: 0 },
-    { queue: "mail.fifo", ...busy, receivesWaiting: 1 },
-    { queue: "new", available: 5, oldestMs: 500n },
-    { queue: "held", available: 1, isPaused: true },
-  ].map((stats) => create(QueueStatsSchema, stats));
-  const dead = new Set(["forgotten-dead"]);
-  expect(queueFindings(queues, new Map([["mail.fifo", {}]]), dead)).toMatchObject([
-    {
-      title: "forgotten-dead holds 5 dead letters",
-      advice: "Check why they failed, then redrive them.",
-    },
-    { title: "mail.fifo: a message group may be blocked" },
-    { title: "forgotten: no worker is receiving" },
-    {
-      title: "held: the queue is paused",
-      facts: "1 waiting",
-      advice: "Next: kqueuey queue resume held",
-    },
-  ]);
 });

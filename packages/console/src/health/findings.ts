@@ -1,21 +1,14 @@
-/** Derives the problems that the console shows from the cluster status and queue statistics, each with advice. */
+/** Derives the problems that the console shows from the cluster status, each with advice. */
 import {
   type ConditionSeverity,
   dataGroupsOf,
   describeCondition,
-  diagnoseBacklog,
-  diagnoseQueue,
-  escapeDisplayControls,
   groupProblems,
   hasLostAllQueues,
   type NodeStatus,
-  ownerOfManagedQueue,
-  type QueueDiagnosis,
-  type QueueStats,
   type StatusResponse,
   showsGroups,
 } from "@kqueuey/contract";
-import type { WorkerLists } from "../api/worker-lists.ts";
 import type { Route } from "../routes.ts";
 import { plural, sentence } from "../text/format.ts";
 
@@ -28,8 +21,6 @@ export interface Finding {
   readonly title: string;
   readonly facts?: string;
   readonly advice: string;
-  /** Set for a note about normal operation, which is ranked below all others. */
-  readonly isExpected?: true;
   /** The page with the details. */
   readonly route: Route;
 }
@@ -37,8 +28,6 @@ export interface Finding {
 const CLUSTER: Route = { page: "cluster" };
 
 const ORDER: readonly Severity[] = ["critical", "warning", "info"];
-/** The causes that are often intended. */
-const NOTES: readonly QueueDiagnosis["kind"][] = ["paused", "no_worker"];
 
 /** Returns the problems of the cluster and its nodes, most severe first. */
 export function clusterFindings(status: StatusResponse): readonly Finding[] {
@@ -170,63 +159,6 @@ function conditionFindings({ id, conditions }: NodeStatus): readonly Finding[] {
   });
 }
 
-/**
- * Returns the diagnoses of the queues whose jobs are not running, most severe first. The queues in
- * `deadLetterQueues` are expected to have no workers, so their dead letters are reported instead.
- */
-export function queueFindings(
-  queues: readonly QueueStats[],
-  workers: WorkerLists,
-  deadLetterQueues: ReadonlySet<string> = new Set(),
-): readonly Finding[] {
-  return sorted(
-    queues.flatMap(
-      (stats) => queueFinding(stats, workers, deadLetterQueues.has(stats.queue)) ?? [],
-    ),
-  );
-}
-
-function queueFinding(
-  stats: QueueStats,
-  workers: WorkerLists,
-  holdsDeadLetters: boolean,
-): Finding | undefined {
-  const { queue, available } = stats;
-  const owner = ownerOfManagedQueue(queue);
-  if ((holdsDeadLetters || owner !== undefined) && diagnoseBacklog(stats) === "unconsumed") {
-    return {
-      severity: "warning",
-      title: `${owner ?? queue} holds ${plural(available, "dead letter")}`,
-      advice: "Check why they failed, then redrive them.",
-      route: { page: "queue", queue: owner ?? queue, tab: "dead-letters" },
-    };
-  }
-  const { value, peeked } = workers.get(queue) ?? {};
-  const diagnosis = diagnoseQueue(
-    { ...stats, isDeadLetterQueue: holdsDeadLetters },
-    value,
-    peeked?.messages,
-  );
-  // The statistics of a group that advances look like those of a blocked one, so wait for the other evidence.
-  if (diagnosis === undefined || (diagnosis.kind === "blocked" && !workers.has(queue)))
-    return undefined;
-  const { kind, cause, facts, next, isExpected } = diagnosis;
-  return {
-    ...(isExpected && { isExpected }),
-    severity: isExpected || NOTES.includes(kind) ? "info" : "warning",
-    title: escapeDisplayControls(`${queue}: ${cause}`),
-    facts: escapeDisplayControls(facts),
-    advice: escapeDisplayControls(`Next: ${next}`),
-    route: {
-      page: "queue",
-      queue,
-      tab: kind === "blocked" || kind === "stalled_parents" ? "messages" : "now",
-    },
-  };
-}
-
 function sorted(findings: readonly Finding[]): readonly Finding[] {
-  const rankOf = ({ severity, isExpected }: Finding): number =>
-    isExpected ? ORDER.length : ORDER.indexOf(severity);
-  return findings.toSorted((a, b) => rankOf(a) - rankOf(b));
+  return findings.toSorted((a, b) => ORDER.indexOf(a.severity) - ORDER.indexOf(b.severity));
 }

@@ -205,6 +205,8 @@ export interface QueueActivity {
   readonly limit: ActiveLimit | undefined;
   /** The parents that wait only for failed children, or have not changed for a day. Absent if it is 0. */
   readonly stalledParents?: number;
+  /** The messages for which a worker has reported a failure. Absent if it is 0. */
+  readonly failedMessages?: number;
 }
 
 /** The workers of one partition. They cannot simply be added up, because a worker visits many partitions. */
@@ -226,6 +228,9 @@ export interface GroupActivity {
   readonly partitions: readonly PartitionedWorkers[];
   /** The stalled parents of the whole group. Absent if there are none. */
   readonly stalledParents?: number;
+  /** For how long this leader has seen the workers, and has counted the recent failures. Release 2.0.0 has neither. */
+  readonly ledMs?: number;
+  readonly countedMs?: number;
 }
 
 /** The failed deliveries of a queue or partition in the last 15 minutes, and all its deliveries in that time. */

@@ -46,13 +46,17 @@ class Leader {
       machine: () => this.log.machine,
       clusterNow: () => this.log.machine.now,
       later: (task) => this.deferred.push(task),
-      samples: { read: () => ({ ageMs: 0, samples: [] }), recentFailures: () => undefined },
+      samples: {
+        read: () => ({ ageMs: 0, samples: [] }),
+        recentFailures: () => undefined,
+        countedMs: () => 0,
+      },
       receives: {
         hasStoppedLeasing: () => false,
         readBodies: (refs, done) => done(this.records?.slice(0, refs.length)),
         waitingFor: () => 3,
         workersOf: () => ({ recent: 0, watching: 0 }),
-        work: { execute: () => ({ kind: "no-queue" }) },
+        work: { execute: () => ({ kind: "no-queue" }), ledMs: () => 0 },
         lastReceiveMs: () =>
           this.lastReceiveMs === undefined ? undefined : monotonic(this.lastReceiveMs),
       },

@@ -47,8 +47,8 @@ export interface InspectorDeps {
   readonly receives: Pick<
     ReceiveHandler,
     "readBodies" | "hasStoppedLeasing" | "waitingFor" | "lastReceiveMs" | "workersOf"
-  > & { readonly work: Pick<WorkQueries, "execute"> };
-  readonly samples: Pick<QueueSamples, "read" | "recentFailures">;
+  > & { readonly work: Pick<WorkQueries, "execute" | "ledMs"> };
+  readonly samples: Pick<QueueSamples, "read" | "recentFailures" | "countedMs">;
   /** Calls a function in the next run of the engine. */
   later(task: () => void): void;
 }
@@ -316,7 +316,14 @@ export class Inspector {
       listed,
     );
     const overview = yield* groupOverview(sources, query, listed);
-    respond({ details, activity, ...result, ...(overview && { overview }) });
+    const countedMs = nowMs === undefined ? 0 : this.#deps.samples.countedMs(nowMs);
+    const periods = { ledMs: receives.work.ledMs(), countedMs };
+    respond({
+      details,
+      activity: { ...activity, ...periods },
+      ...result,
+      ...(overview && { overview }),
+    });
   }
 
   /** Reads the messages' bodies and truncates them. The bytes are copied because the records are shared. */

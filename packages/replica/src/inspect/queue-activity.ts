@@ -43,8 +43,11 @@ export function* groupActivity(
     if (!ids.has(id)) return;
     const failed = sources.rateOf("failures", [queue]);
     const limit = activeLimitOf(queue, sources);
-    if (failed + workers + stalled > 0 || limit !== undefined)
-      queues.push({ id, failed, workers, limit, ...stalledField(stalled) });
+    const isEmpty = queue.available + queue.inFlight + queue.delayed === 0;
+    const failedMessages = isEmpty ? 0 : sources.machine.backlog(id).failed;
+    if (failed + workers + stalled + failedMessages === 0 && limit === undefined) return;
+    const counts = { ...stalledField(stalled), ...(failedMessages > 0 && { failedMessages }) };
+    queues.push({ id, failed, workers, limit, ...counts });
   };
   yield* forEachSlice(sources.all, (slice) => {
     for (const queue of slice) visit(queue);

@@ -152,6 +152,12 @@ export class QueueSamples {
     return isPartition || recent.failures > 0 ? recent : undefined;
   }
 
+  /** Returns the period that `recentFailures` covers, which is shorter than 15 minutes after a start. */
+  countedMs(nowMs: MonotonicMs): number {
+    const sinceMs = (this.#caughtUpAtMs ?? nowMs) + SETTLE_MS;
+    return Math.round(Math.min(RECENT_SAMPLES * SAMPLE_INTERVAL_MS, Math.max(0, nowMs - sinceMs)));
+  }
+
   #seriesOf(queue: QueueId | 0 | "owners"): SampleSeries | undefined {
     if (queue === "owners") return this.#ownerTotal;
     return queue === 0 ? this.#total : this.#queues.get(queue)?.series;

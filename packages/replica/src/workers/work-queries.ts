@@ -1,5 +1,5 @@
 /** Answers the queries about workers and running jobs from the leader's roster. */
-import type { QueueId } from "@kqueuey/queue";
+import { type QueueId, queueId as toQueueId } from "@kqueuey/queue";
 import { type InspectResult, LISTED_WORKERS_MAX } from "../api/inspect-query.ts";
 import {
   LISTED_HOSTS_MAX,
@@ -62,6 +62,12 @@ export class WorkQueries {
     return { kind, list: this.#list(queueId, survey, ""), work: this.#work(queueId, survey.all) };
   }
 
+  /** Returns for how long this leader has seen the workers of its queues. */
+  ledMs(): number {
+    const nowMs = this.#deps.clusterNow();
+    return ageOf(this.#roster.sinceMs ?? nowMs, nowMs);
+  }
+
   metricsOf(queue: QueueId): WorkMetrics {
     const nowMs = this.#deps.clusterNow();
     const { longestRunMs, runCounts, runSumMs } = this.#roster.recordsOf(queue);
@@ -81,11 +87,14 @@ export class WorkQueries {
   }
 
   #groupWorkers(afterQueue: number, afterName: string): InspectResult {
-    const { leases } = this.#deps.machine();
+    const machine = this.#deps.machine();
     const lists: PartitionWorkers[] = [];
     let rows = 0;
-    for (const queue of this.#roster.estimates.queues().sort((one, other) => one - other)) {
-      if (queue <= afterQueue || leases.queue(queue) === undefined) continue;
+    const known = new Set(this.#roster.estimates.queues());
+    const after = afterQueue === 0 ? 0 : toQueueId(afterQueue);
+    for (const { id: queue, inFlight } of machine.loads({ after, max: Infinity })) {
+      // A new leader has not yet heard from the workers that hold the jobs of its predecessor.
+      if (inFlight === 0 && !known.has(queue)) continue;
       const list = this.#list(queue, this.#survey(queue), afterName);
       lists.push(list);
       rows += 1 + list.workers.length;
@@ -134,7 +143,8 @@ export class WorkQueries {
       };
     });
     const { name = "", inFlight = 0 } = this.#deps.machine().leases.queue(queue) ?? {};
-    const hasUnknown = inFlight > 0 && !known.some((worker) => byWorker.has(worker));
+    const hasUnknown =
+      byWorker.has(undefined) || (inFlight > 0 && !known.some((worker) => byWorker.has(worker)));
     return {
       queue: name,
       workers,

@@ -28,7 +28,7 @@ const UPTIME_MS_MAX = 2 ** 46;
 
 /** The collaborators of {@link WorkerRoster}. */
 export interface WorkerRosterDeps {
-  machine(): Pick<QueueMachine, "leases" | "history" | "isLeased" | "now">;
+  machine(): Pick<QueueMachine, "leases" | "loads" | "history" | "isLeased" | "now">;
   clusterNow(): number;
 }
 
@@ -71,6 +71,11 @@ export class WorkerRoster implements LeaseObserver {
   /** False until the leader has applied the entries of earlier terms and synchronized its clock. */
   get hasStarted(): boolean {
     return this.#sinceMs !== undefined;
+  }
+
+  /** The cluster time at which it has started. */
+  get sinceMs(): number | undefined {
+    return this.#sinceMs;
   }
 
   /** Starts to observe the state machine, unless it has already started. */

@@ -150,6 +150,7 @@ function guardClusterCalls(
       if (sees === undefined) return broker.listQueueStats(context, query);
       return listVisibleQueueStats(broker, context, { sees, ...query });
     },
+    getQueueHealth: checkVisibleQueues(broker, authorizer, charged),
     getQueueHistory: async (context, queue, omitManaged) => {
       if (queue !== "") {
         await authorizer.pending;
@@ -177,6 +178,27 @@ function guardClusterCalls(
       const keyScope = authorizer.scopeOf(context);
       return { ...status, pausedQueues, lastBackup, inspectsOnly, keyScope };
     },
+  };
+}
+
+function checkVisibleQueues(
+  broker: Broker,
+  authorizer: Authorizer,
+  charged: ChargedRequests,
+): Broker["getQueueHealth"] {
+  return async (context, query) => {
+    await admitList(authorizer, charged, context, "getQueueHealth");
+    const { queue: named } = query;
+    const rejection =
+      named === "" ? undefined : authorizer.authorize(context, "describeQueue", named);
+    if (rejection !== undefined) {
+      authorizer.recordAudit(context, "getQueueHealth", named, rejection);
+      throw rejection;
+    }
+    const sees = authorizer.visibilityFilter(context);
+    const mayInspect = (queue: string): boolean =>
+      authorizer.authorize(withCurrentPrincipal(context), "listWorkers", queue) === undefined;
+    return broker.getQueueHealth(context, query, sees && { sees, mayInspect });
   };
 }
 

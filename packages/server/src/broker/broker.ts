@@ -19,6 +19,7 @@ import type { NodeInfo } from "../host/node-info.ts";
 import type { DescribedJobAttributes } from "./attributes/stored-attributes.ts";
 import type { CallContext } from "./call-context.ts";
 import type { FindApi } from "./find-api.ts";
+import type { HealthApi } from "./health-api.ts";
 import type { InspectApi, SamplesApi } from "./inspect-api.ts";
 import type { JobApi } from "./job-api.ts";
 import type { JobCounts, Pacing } from "./job-types.ts";
@@ -446,7 +447,14 @@ export type KeyScope = Readonly<
 >;
 
 /** The queue, message and cluster operations that the APIs call. */
-export interface Broker extends FindApi, InspectApi, JobApi, PublishApi, SamplesApi, TopicApi {
+export interface Broker
+  extends FindApi,
+    HealthApi,
+    InspectApi,
+    JobApi,
+    PublishApi,
+    SamplesApi,
+    TopicApi {
   createQueue(
     context: CallContext,
     name: string,

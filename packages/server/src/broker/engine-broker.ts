@@ -10,6 +10,7 @@ import { tryCatchUp } from "./calls/current-metadata.ts";
 import { QueueCalls } from "./calls/queue-calls.ts";
 import { sendWithFanIn } from "./fan-in/fan-in-send.ts";
 import { Completions } from "./follow-ups/completions.ts";
+import { HealthChecks } from "./health/health-checks.ts";
 import { ClusterSearch, type ClusterSearchDeps } from "./inspect/cluster-search.ts";
 import { Inspector } from "./inspect/inspector.ts";
 import { MessageGroups } from "./inspect/message-groups.ts";
@@ -61,6 +62,7 @@ export function createEngineBroker(engine: NodeEngine, deps: EngineBrokerDeps): 
     pauses,
     groupsForNewQueue: () => groupsForNewQueue(engine, host),
   });
+  const inspector = new Inspector(calls, pauses, deps.auditQueue);
   const broker: Broker = withCurrentMetadata(engine, {
     ...messageOperations(calls, deps),
     ...operationsOf(new QueueOperations({ calls, engine, host, settings, admin, pauses })),
@@ -68,7 +70,8 @@ export function createEngineBroker(engine: NodeEngine, deps: EngineBrokerDeps): 
     ...operationsOf(new MessageImports(calls, deps)),
     ...operationsOf(new MoveTasks(calls)),
     ...operationsOf(new MessageGroups(calls)),
-    ...operationsOf(new Inspector(calls, pauses, deps.auditQueue)),
+    ...operationsOf(inspector),
+    ...operationsOf(new HealthChecks(calls, inspector)),
     ...operationsOf(new ClusterSearch(calls, () => broker, deps)),
     ...operationsOf(new MessageChanges(calls)),
     ...operationsOf(new Completions(calls, deps)),
@@ -92,6 +95,7 @@ function withCurrentMetadata(engine: NodeEngine, broker: Broker): Broker {
     clusterStatus: (...args) => catchUp().then(() => broker.clusterStatus(...args)),
     describeQueue: (...args) => catchUp().then(() => broker.describeQueue(...args)),
     explainMessage: (...args) => catchUp().then(() => broker.explainMessage(...args)),
+    getQueueHealth: (...args) => catchUp().then(() => broker.getQueueHealth(...args)),
     listQueues: async (context, options) => {
       if (options.mayHaveSchedules || options.retentionMs !== undefined) await catchUp();
       return broker.listQueues(context, options);

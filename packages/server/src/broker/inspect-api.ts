@@ -180,6 +180,8 @@ export interface QueueStats {
   readonly recentExpiries?: number;
   /** The parents that wait only for failed children, or have not changed for a day. Absent if it is 0. */
   readonly stalledParents?: number;
+  /** The messages for which a worker has reported a failure. Absent if it is 0, and in totals. */
+  readonly failedMessages?: number;
   readonly receivesWaiting: number;
   /** The estimated number of workers in the last 30 to 60 seconds. */
   readonly workers: number;

@@ -129,6 +129,8 @@ export const OPERATIONS: Readonly<Record<keyof Broker, Operation>> = {
   findMessages: { on: "cluster", needs: "key", actions: [], metric: "look" },
   /** The result, including its totals, omits the queues that the key may not see. */
   listQueueStats: { on: "cluster", needs: "key", actions: [], metric: "look" },
+  /** The result omits the queues that the key may not see, and uses only the workers that it may list. */
+  getQueueHealth: { on: "cluster", needs: "key", actions: [], metric: "look" },
   /** The history of the totals needs only a key, and is empty if any queue is hidden from that key. */
   getQueueHistory: { on: "queue", needs: "see", actions: METADATA_ACTIONS, metric: "look" },
   clusterStatus: { on: "cluster", needs: "key", actions: [], metric: undefined },

@@ -222,6 +222,21 @@ test("lists and totals omit a queue whose policy denies describing it, under the
   expect(Number(Object(page["total"]).available ?? 0)).toBe(0);
 });
 
+test("a tenant's health check covers only its own queues", async () => {
+  const key = await makeKey("tenant", ["inspect:own-*"]);
+  for (const name of ["other", "own-a"]) {
+    await createQueue(name);
+    await send(name);
+  }
+  const health = await call(key, "GetQueueHealth", {});
+  expect(health).toMatchObject({ queueCount: 1, withoutWorkers: { count: 1 } });
+  expect(JSON.stringify(health)).not.toContain("other");
+  for (const queue of ["other", "missing"])
+    expect(await call(key, "GetQueueHealth", { queue })).toMatchObject({
+      code: "permission_denied",
+    });
+});
+
 test("a tenant's statistics are searched, sorted and paged from one request for its own queues", async () => {
   const key = await makeKey("tenant", ["watch:own-*"]);
   for (const [name, count] of Object.entries({ other: 9, "own-a": 1, "own-b": 3, "own-c": 1 })) {

@@ -86,6 +86,7 @@ export const NATIVE: Readonly<Record<MethodName, Row>> = {
   listWorkers: ["listWorkers", { queue }],
   peekMessages: ["peekMessages", { queue }],
   explainMessage: ["explainMessage", { queue, messageId: "x" }],
+  getQueueHealth: ["getQueueHealth", {}],
   listClusterWorkers: ["listClusterWorkers", {}],
   findMessages: ["findMessages", { text: "x" }],
   listQueueStats: ["listQueueStats", {}],

@@ -2,7 +2,6 @@
  * Stages each incident, and each healthy situation that resembles one, with real workers in virtual time. `doctor`,
  * `queue show` and `top` must give the expected diagnosis in every deployment.
  */
-import type { QueueDiagnosis } from "@kqueuey/contract";
 import type { AppProcess, StackCluster } from "@kqueuey/stack";
 import { expect, test } from "vitest";
 import { runCommand } from "../../../../packages/cli/src/testing/command-line.ts";
@@ -23,7 +22,7 @@ interface Stage {
   sleep(ms: number): Promise<void>;
   /** Sends jobs, which all belong to one message group in a FIFO queue. */
   send(count: number, options?: Omit<MessageOptions, "key">): Promise<unknown>;
-  /** Starts a worker process with three slots. */
+  /** Starts a worker process with a concurrency of three. */
   work(host: string, handler: Handler): AppProcess;
 }
 
@@ -32,11 +31,11 @@ interface Situation {
   readonly jobs: number;
   readonly attributes?: CreateQueueOptions["attributes"];
   readonly stage?: (stage: Stage) => unknown;
-  readonly expected?: readonly [kind: QueueDiagnosis["kind"], facts: RegExp];
+  readonly expected?: readonly [kind: string, facts: RegExp];
   /** Whether the diagnosis describes normal operation, so that the queue needs no attention. */
   readonly isExpected?: true;
   /** What a new leader reports instead, because it has not seen the cause. */
-  readonly symptom?: QueueDiagnosis["kind"];
+  readonly symptom?: string;
 }
 
 /** The commands run this long after the start. */
@@ -79,7 +78,7 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
         await client.queue(queue).cancel(id, { running: true });
         await hang(app, id);
       }),
-    expected: ["slot_held", /^3 of 3 slots/],
+    expected: ["slot_held", /^3 of 3 handlers/],
   },
   "every-job-fails": {
     jobs: 10,
@@ -487,6 +486,30 @@ test("workers omits a worker that has crashed, and does not call a stopped worke
     await crashing.exit();
     await sleep(26_000);
     expect(await commandLineOf(stack)("workers")).toMatch(/^.*\nweb-2:2 +not polling .*\n$/);
+  }));
+
+test("after a restart of every node, the commands still report failed jobs and a held job", () =>
+  simulate({ nodes: 3 }, async (stack) => {
+    const run = commandLineOf(stack);
+    const client = stack.spawn("sender").client();
+    const retry = { initialMs: 600_000, maxMs: 600_000 };
+    await client.createQueue("failing", { attributes: { retry } });
+    await client.createQueue("held");
+    const { work, send, sleep } = stageOf(stack, client, "failing", 1);
+    await send(6);
+    const worker = work("web-1", fail);
+    await client.queue("held").send("job");
+    await client.queue("held").receive({ visibilityTimeoutMs: 3_600_000 });
+    await sleep(5_000);
+    worker.kill();
+    for (const id of stack.sim.ids) stack.sim.crashAtEffect(id, 1, "power");
+    await stack.sleep(1_000);
+    await stack.heal();
+    expect(await run("doctor")).toMatch(
+      /failing: most jobs have failed.*most failures:\n +failing +6 failed earlier/s,
+    );
+    expect(await run("workers")).toContain("there may be more workers");
+    expect(await run("workers")).not.toContain("no workers");
   }));
 
 /** Sends `count` jobs every five seconds until the check. */

@@ -1,14 +1,12 @@
 /** The part of `kqueuey queue show` that needs the `inspect` right: the workers, diagnosis and history's reach. */
 import type { ClusterClient, PeekedPage, QueueDescription, WorkerList } from "@kqueuey/client";
-import { readerOf } from "@kqueuey/client/internal";
-import { isNamedAsDeadLetterQueue } from "@kqueuey/client/shared";
-import { isLosingJobs, mayNeedDiagnosis, type QueueDiagnosis } from "@kqueuey/contract";
-import { diagnoseRow } from "../../cluster/queue-diagnoses.ts";
+import { readDiagnoses } from "../../cluster/queue-diagnoses.ts";
 import { ignoreUnlessCancelled } from "../../cluster/queue-stats.ts";
 import type { QueueRow } from "../../render/dead-letters.ts";
+import { diagnosisLines, type QueueDiagnosis } from "../../render/diagnoses.ts";
 import { describeReach } from "../../render/finished-messages.ts";
 import type { Pair } from "../../render/jobs.ts";
-import { formatCount } from "../../render/table.ts";
+import { escapeControls, formatCount } from "../../render/table.ts";
 import { renderWorkerTable } from "../../render/workers.ts";
 
 /** An unavailable partition must not delay the description for long. */
@@ -21,6 +19,8 @@ export interface Activity {
   readonly workers: number | undefined;
   readonly workerList: WorkerList | undefined;
   readonly diagnosis: QueueDiagnosis | undefined;
+  /** Says why the health of the queue is unknown, if it is. */
+  readonly unknownHealth: string | undefined;
   readonly history: PeekedPage["history"];
 }
 
@@ -34,35 +34,26 @@ export async function readActivity(
   const workers = stats && (stats.workers ?? 0);
   const options = { signal, timeoutMs: TIMEOUT_MS };
   const query = { state: "finished", limit: 1, bodyBytes: 0, ...options } as const;
-  const [workerList, page] = await Promise.all([
-    stats !== undefined && workers === 0 && inFlight === 0 && !mayNeedDiagnosis(stats)
+  const [workerList, page, { diagnoses, notes }] = await Promise.all([
+    stats !== undefined && workers === 0 && inFlight === 0
       ? { workers: [], hasMore: false }
       : client.listWorkers(name, options).catch(ignoreUnlessCancelled),
     attributes.historyMs === undefined
       ? undefined
       : client.peekMessages(name, query).catch(ignoreUnlessCancelled),
+    readDiagnoses(client, { queue: name }, { queueCount: 1, signal }),
   ]);
   // The estimate for a partitioned queue can miss workers that use different partitions.
   const count =
     workerList === undefined ? workers : Math.max(workers ?? 0, workerList.workers.length);
-  const diagnosis = stats && (await diagnose(client, stats, workerList, signal));
-  return { workers: count, workerList, diagnosis, history: page?.history };
+  const [diagnosis] = diagnoses.map(({ queue: _, ...each }) => each);
+  return { workers: count, workerList, diagnosis, unknownHealth: notes[0], history: page?.history };
 }
 
-/** The search for the sources of a dead-letter queue lists all queues, so it is made only to explain a loss. */
-async function diagnose(
-  client: ClusterClient,
-  stats: QueueRow,
-  workerList: WorkerList | undefined,
-  signal: AbortSignal,
-): Promise<QueueDiagnosis | undefined> {
-  const isNamed =
-    isLosingJobs(stats) &&
-    (await isNamedAsDeadLetterQueue(readerOf(client, signal), stats.name).catch(
-      ignoreUnlessCancelled,
-    ));
-  const row = { ...stats, isDeadLetterQueue: isNamed === true };
-  return (await diagnoseRow(client, row, workerList, signal)).diagnosis;
+/** Renders the diagnosis or the reason why there is none, followed by an empty line, or nothing for a healthy queue. */
+export function renderHealth(queue: string, { diagnosis, unknownHealth }: Activity): string {
+  if (diagnosis !== undefined) return `${diagnosisLines(queue, diagnosis).join("\n")}\n\n`;
+  return unknownHealth === undefined ? "" : `${escapeControls(unknownHealth)}\n\n`;
 }
 
 /** Returns the row with the number of workers. */

@@ -25,8 +25,14 @@ import { partitionsToJson, renderPartitions } from "../../render/partitions.ts";
 import { formatShortDuration } from "../../render/progress.ts";
 import { formatCount, formatTime, renderPairs, renderTable } from "../../render/table.ts";
 import { describeSubscription, subscriptionToJson } from "../../render/topics.ts";
-import { diagnosisLines } from "../../render/workers.ts";
-import { type Activity, readActivity, renderWorkers, withReach, workerPairs } from "./activity.ts";
+import {
+  type Activity,
+  readActivity,
+  renderHealth,
+  renderWorkers,
+  withReach,
+  workerPairs,
+} from "./activity.ts";
 import { attributePairs, descriptionToJson } from "./attributes.ts";
 
 type Expiries = Pick<QueueStats, "expired" | "lastExpiredAtMs" | "recentExpiries">;
@@ -97,7 +103,7 @@ async function showQueue(
       subscriptions: subscriptions?.map(subscriptionToJson),
     },
     text:
-      (activity.diagnosis ? `${diagnosisLines(name, activity.diagnosis).join("\n")}\n\n` : "") +
+      renderHealth(name, activity) +
       renderDescription(description, deadLetters, { ...expiries, ...activity }, status) +
       renderWorkers(activity) +
       table +

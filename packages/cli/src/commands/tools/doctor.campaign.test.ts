@@ -251,16 +251,26 @@ test("doctor notes that it has not checked every queue for encryption attributes
   expect((await t.run("doctor")).out).toMatch(/^NOTE +queues +only 1 of the queues/m);
 });
 
-test("doctor still reports on the cluster if the queues cannot be listed", async () => {
-  const t = setUp();
-  t.spy.stubStatus([{}]);
-  t.spy.stubs.listQueueStats = () => Promise.reject(new Error("not allowed"));
-  const { code, out } = await t.run("doctor");
-  expect(out).toMatch(/^NOTE +queues +not all queues were checked: not allowed$/m);
-  expect(code).toBe(0);
-});
+test.each([
+  ["UNSUPPORTED", "a node of release 2.0.0 cannot judge it"],
+  ["UNAVAILABLE", "refused"],
+] as const)(
+  "after %s, the commands say that the health of queues is unknown",
+  async (code, why) => {
+    const t = setUp();
+    t.spy.stubStatus([{}]);
+    await t.client("mail");
+    t.spy.beforeCall = (_, method) => {
+      if (method === "getQueueHealth") throw new KQueueyError(code, "refused");
+    };
+    const out = expect.stringContaining(`the health of the queues is unknown: ${why}\n`);
+    for (const command of ["doctor", "top", "queue show mail"])
+      expect(await t.run(...command.split(" "))).toMatchObject({ code: 0, out });
+    expect(JSON.parse((await t.run("doctor", "--json")).out).queues).toBeNull();
+  },
+);
 
-test("doctor and top examine at most 50 queues, starting with those that have workers, and count the rest", async () => {
+test("doctor and top list 50 diagnoses, starting with the queues that have workers, and count the rest", async () => {
   const t = setUp();
   t.spy.stubStatus([{}]);
   const names = Array.from({ length: 53 }, (_, at) => `q${at}`);
@@ -268,23 +278,22 @@ test("doctor and top examine at most 50 queues, starting with those that have wo
   for (const name of names) await client.queue(name).sendBatch(["a", "b"]);
   await client.queue("q52").receive({ maxMessages: 1, visibilityTimeoutMs: 600_000 });
   await (await t.cluster()).advance("2m");
-  const out = expect.stringMatching(/^[^\n]*q52: nothing finishes.*not examined: 3\n/s);
+  const out = expect.stringMatching(/^[^\n]*q52: nothing finishes.*have a diagnosis: 3\n/s);
   for (const command of ["doctor", "top"])
     expect(await t.run(command)).toMatchObject({ code: 0, out });
-  expect(t.spy.methods.filter((method) => method === "listWorkers")).toHaveLength(100);
+  expect((await t.run("doctor")).out).toMatch(/\n53 queues need attention\n$/);
 });
 
-test("without the list of workers, doctor reports what the statistics support", async () => {
+test("110 queues with older messages do not hide a full queue from doctor or top", async () => {
   const t = setUp();
   t.spy.stubStatus([{}]);
-  t.spy.stubs.listWorkers = () => Promise.reject(new KQueueyError("ACCESS_DENIED", "no right"));
-  const client = await t.client("idle", "busy");
-  for (const name of ["idle", "busy"]) await client.queue(name).sendBatch(["a", "b"]);
-  await client.queue("busy").receive({ maxMessages: 1, visibilityTimeoutMs: 600_000 });
-  await (await t.cluster()).advance("2m");
-  expect((await t.run("doctor")).out).toMatch(
-    /idle: no worker.*not examined: 1\n.*\n1 queue needs attention\n$/s,
-  );
+  const names = Array.from({ length: 110 }, (_, at) => `q${at}`);
+  const client = await t.client(...names);
+  for (const name of names) await client.queue(name).send("a");
+  await client.createQueue("zz", { attributes: { maxMessages: 1 } });
+  await client.queue("zz").send({ data: "a", delayMs: 600_000 });
+  for (const command of ["doctor", "top"])
+    expect((await t.run(command)).out).toContain("zz: the queue is full");
 });
 
 test.each([

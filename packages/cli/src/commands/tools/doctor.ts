@@ -91,7 +91,7 @@ async function runChecks(context: CliContext, options: Options): Promise<void> {
       return { status, queues: { ...checked, findings: [...checked.findings, ...others.flat()] } };
     },
   );
-  const { findings: queueFindings, seesNoQueue, rankings } = queues;
+  const { findings: queueFindings, seesNoQueue, rankings, unlistedCount = 0 } = queues;
   learnMembers(context, options, status.nodes);
   const http = new NodeHttp(context, options, status);
   const signal = timeLimit(context);
@@ -134,7 +134,7 @@ async function runChecks(context: CliContext, options: Options): Promise<void> {
   const text =
     renderFindings(options.all ? merged : foldPassed(merged), queueNotes) +
     (rankings === undefined ? "" : renderRankings(rankings)) +
-    renderSummary(merged, queueNotes.length);
+    renderSummary(merged, queueNotes.length + unlistedCount);
   print(context, options, { json: { severity: worst, findings, queues: rankings ?? null }, text });
   if (worst === "critical") throw new CommandExit(EXIT_CODE.unavailable);
   if (worst === "warning") throw new CommandExit(EXIT_CODE.refused);

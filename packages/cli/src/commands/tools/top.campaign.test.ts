@@ -60,7 +60,7 @@ test("the output of top fits the terminal, however many queues there are", async
   const diagnosis = { kind: "stalled", cause: "c", facts: "f".repeat(60), next: "n" } as const;
   const diagnoses = view.stats.queues.map(({ name }) => ({ queue: name, ...diagnosis }));
   const lines = renderTop(
-    { ...view, diagnosed: { diagnoses, unexamined: 1 } },
+    { ...view, diagnosed: { diagnoses, unexamined: 1, notes: ["unknown"] } },
     { rows: 20, columns: 40 },
   ).split("\n");
   expect(lines.length).toBeLessThanOrEqual(20);

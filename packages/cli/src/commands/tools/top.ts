@@ -10,12 +10,12 @@ import {
   print,
   withClient,
 } from "../../cluster/cluster-command.ts";
-import { diagnoseQueues } from "../../cluster/queue-diagnoses.ts";
+import { readDiagnoses } from "../../cluster/queue-diagnoses.ts";
 import { readOwnerPage } from "../../cluster/queue-stats.ts";
 import type { CliContext } from "../../environment.ts";
+import type { Diagnoses } from "../../render/diagnoses.ts";
 import { groupToJson } from "../../render/groups.ts";
 import { renderTop, SORT_KEYS, type TopView } from "../../render/top.ts";
-import type { Diagnoses } from "../../render/workers.ts";
 
 interface Options extends ClusterOptions {
   readonly sort: string;
@@ -25,7 +25,7 @@ interface Options extends ClusterOptions {
 
 const INTERVAL_MS = 2_000;
 const INTERVAL_MS_MIN = 200;
-/** The live view diagnoses the queues at most this often, because each diagnosis costs a call. */
+/** The live view diagnoses the queues at most this often, because the cluster then reads every queue. */
 const DIAGNOSIS_INTERVAL_MS = 10_000;
 /** How many queues the JSON output has at most. */
 const QUEUES_MAX = 1_000;
@@ -107,9 +107,8 @@ async function fetchView(
     isJson ? client.listQueueStats({ limit: QUEUES_MAX, ...query }) : readOwnerPage(client, query),
   ]);
   if (diagnosed !== undefined) return { status, stats, sort, diagnosed };
-  const { diagnoses, unexamined } = await diagnoseQueues(client, stats.queues, signal);
-  const unlisted = Math.max(0, stats.found - stats.queues.length);
-  return { status, stats, sort, diagnosed: { diagnoses, unexamined: unexamined + unlisted } };
+  const options = { queueCount: stats.found, signal };
+  return { status, stats, sort, diagnosed: await readDiagnoses(client, { search }, options) };
 }
 
 function viewToJson({ status, stats, diagnosed }: TopView): Record<string, unknown> {

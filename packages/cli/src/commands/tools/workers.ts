@@ -25,9 +25,10 @@ export function addWorkers(parent: Command, context: CliContext): void {
       const { workers, isIncomplete } = await withClient(context, options, (client) =>
         readWorkers(client, queue ?? "*", context.signal),
       );
-      const table = workers.length === 0 ? "no workers\n" : renderWorkerTable(workers);
+      const none = isIncomplete ? "" : "no workers\n";
+      const table = workers.length === 0 ? none : renderWorkerTable(workers);
       const note = isIncomplete
-        ? "\nthere may be more workers than the cluster can list now\n"
+        ? `${table && "\n"}there may be more workers than the cluster can list now\n`
         : "";
       print(context, options, { json: { workers, isIncomplete }, text: table + note });
     },

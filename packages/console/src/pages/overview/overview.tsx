@@ -1,47 +1,33 @@
 /** The console's start page, which summarises the cluster's health and the load on its queues. */
-import {
-  BACKLOGS_EXAMINED_MAX,
-  type ListQueueStatsResponse,
-  type StatusResponse,
+import type {
+  GetQueueHealthResponse,
+  ListQueueStatsResponse,
+  StatusResponse,
 } from "@kqueuey/contract";
 import type { ReactNode } from "react";
-import {
-  type Backlogs,
-  examineBacklogs,
-  mergeBacklogs,
-  needsScan,
-  SCAN_EVERY_MS,
-  STREAMED_QUEUES,
-  scanRemainingBacklogs,
-} from "../../api/backlogs.ts";
 import { inspectApi, NO_TIMEOUT } from "../../api/clients.ts";
 import { useCluster } from "../../api/cluster.ts";
-import { usePolling, useStream } from "../../api/live.ts";
-import { useWorkerLists } from "../../api/worker-lists.ts";
+import { useStream } from "../../api/live.ts";
 import { Link } from "../../components/link.tsx";
 import { Loading, Notices, NoVisibleQueues } from "../../components/notice.tsx";
 import { StatsPanel } from "../../components/stats-panel.tsx";
-import type { Attention } from "../../health/attention.ts";
-import { clusterFindings, queueFindings, spareNodesOf } from "../../health/findings.ts";
+import { clusterFindings, spareNodesOf } from "../../health/findings.ts";
+import { queueNotices, unknownHealthOf, useQueueHealth } from "../../health/queue-health.ts";
 import { useTopicFindings } from "../../health/topic-findings.ts";
 import { ALL_QUEUES, recordSample } from "../../stats/samples.ts";
 import { count, plural } from "../../text/format.ts";
 import { ClusterDiagram } from "../cluster/cluster-diagram.tsx";
 import { Page } from "../page.tsx";
-import { AttentionLists, useAttention } from "./attention-lists.tsx";
+import { AttentionLists } from "./attention-lists.tsx";
 
 const QUEUE_FINDINGS_SHOWN = 8;
 const TOPIC_FINDINGS_SHOWN = 4;
-const WORKERS_EVERY_MS = 10_000;
 
 /** Shows the cluster's health, the queues that need attention, the total statistics and a diagram of the nodes. */
 export function Overview(): ReactNode {
   const { value: status, problem, isStale } = useCluster();
-  const { value: stats, problem: statsProblem, isStale: areStatsStale } = useStream(watch, read);
-  const isScanning = needsScan(stats?.queues ?? []);
-  const scan = usePolling(isScanning ? scanRemainingBacklogs : skipScan, SCAN_EVERY_MS);
-  const backlogs = stats && mergeBacklogs(stats.backlogs, scan.value);
-  const attention = useAttention(stats?.queues, backlogs, stats?.total?.stalledParents);
+  const { value: stats } = useStream(watch, read);
+  const health = useQueueHealth("");
   if (status === undefined) {
     return (
       <Page title="Overview">
@@ -52,25 +38,18 @@ export function Overview(): ReactNode {
   const seesNoQueues = status.keyScope?.seesQueues === false && !stats?.queueCount;
   return (
     <Page title="Overview">
-      <HealthSummary
-        status={status}
-        isCurrent={!isStale}
-        backlogs={backlogs}
-        attention={attention.lists}
-      />
+      <HealthSummary status={status} isCurrent={!isStale} health={health.value} />
+      {unknownHealthOf(health).map((text) => (
+        <p key={text} className="quiet">
+          {text}
+        </p>
+      ))}
       {seesNoQueues ? (
         <NoVisibleQueues />
-      ) : stats === undefined || areStatsStale ? (
-        <Loading text="Loading queues …" problem={statsProblem} />
+      ) : health.value === undefined ? (
+        health.problem === undefined && <Loading text="Loading queues …" problem={undefined} />
       ) : (
-        <AttentionLists {...attention} />
-      )}
-      {isScanning && (scan.value === undefined || scan.problem !== undefined) && (
-        <p className="quiet">
-          {scan.problem === undefined
-            ? "Checking the remaining queues …"
-            : `Not all queues could be checked: ${scan.problem.message}`}
-        </p>
+        <AttentionLists health={health.value} />
       )}
       {!seesNoQueues && (
         <StatsPanel
@@ -87,40 +66,33 @@ export function Overview(): ReactNode {
   );
 }
 
+/** Streams the totals, which accompany any page of statistics. */
 function watch(signal: AbortSignal): AsyncIterable<ListQueueStatsResponse> {
-  const request = { sort: "oldest", descending: true, limit: STREAMED_QUEUES, omitManaged: true };
+  const request = { limit: 1, omitManaged: true };
   return inspectApi.watchQueueStats(request, { signal, ...NO_TIMEOUT });
 }
 
-async function read(response: ListQueueStatsResponse, signal: AbortSignal) {
-  const { queues, found: queueCount } = response;
+function read(response: ListQueueStatsResponse) {
   const total = response.ownerTotal ?? response.total;
   if (total !== undefined) recordSample({ ...total, queue: ALL_QUEUES }, Date.now());
-  return { queues, queueCount, total, backlogs: await examineBacklogs(queues, signal) };
-}
-
-function skipScan(): Promise<Backlogs | undefined> {
-  return Promise.resolve(undefined);
+  return { queueCount: response.found, total };
 }
 
 interface HealthSummaryProps {
   readonly status: StatusResponse;
   /** False while the status cannot be refreshed, in which case the cluster's health is unknown. */
   readonly isCurrent: boolean;
-  /** The stalled backlogs, which do not make the cluster itself unhealthy. */
-  readonly backlogs: Backlogs | undefined;
-  readonly attention: Attention;
+  /** The verdict on the queues, whose problems do not make the cluster itself unhealthy. */
+  readonly health: GetQueueHealthResponse | undefined;
 }
 
 /** Shows one sentence if the cluster is healthy, otherwise its problems, most severe first. */
-function HealthSummary({ status, isCurrent, backlogs, attention }: HealthSummaryProps): ReactNode {
-  const { suspects, deadLetterQueues } = attention;
+function HealthSummary({ status, isCurrent, health }: HealthSummaryProps): ReactNode {
   const problems = clusterFindings(status);
-  const examined = suspects.slice(0, BACKLOGS_EXAMINED_MAX).map(({ queue }) => queue);
-  const workers = useWorkerLists(examined, WORKERS_EVERY_MS, suspects);
-  const findings = queueFindings(suspects, workers, deadLetterQueues);
-  const shown = findings.slice(0, QUEUE_FINDINGS_SHOWN);
-  const more = findings.length - shown.length + (backlogs?.omitted ?? 0);
+  // Dead letters have a list of their own, and a queue's diagnosis stands for its other findings.
+  const diagnoses = health?.findings.filter(({ cause }) => cause !== "") ?? [];
+  const shown = queueNotices(diagnoses.slice(0, QUEUE_FINDINGS_SHOWN));
+  const more = (health?.diagnosedCount ?? 0) - shown.length;
   const ofTopics = useTopicFindings();
   const moreOfTopics = ofTopics.length - TOPIC_FINDINGS_SHOWN;
   return (

@@ -1,21 +1,15 @@
 /** The console's page for one queue. */
 import { Tabs } from "@base-ui/react/tabs";
 import type { Amount } from "@kqueuey/client/shared";
-import {
-  isFifoQueueName,
-  type ListQueueStatsResponse,
-  mayNeedDiagnosis,
-  type QueueStats,
-} from "@kqueuey/contract";
+import { isFifoQueueName, type ListQueueStatsResponse, type QueueStats } from "@kqueuey/contract";
 import { type ReactNode, useCallback } from "react";
 import { inspectApi, NO_TIMEOUT, queueApi } from "../../api/clients.ts";
-import { deadLetterQueuesOf } from "../../api/dead-letter-queues.ts";
 import { useStream } from "../../api/live.ts";
 import { formatBound, useOwnDeadLetters } from "../../api/own-dead-letters.ts";
 import { useWorkerLists } from "../../api/worker-lists.ts";
 import { Link } from "../../components/link.tsx";
 import { Loading, Notices } from "../../components/notice.tsx";
-import { queueFindings } from "../../health/findings.ts";
+import { queueNotices, unknownHealthOf, useQueueHealth } from "../../health/queue-health.ts";
 import { goTo, QUEUE_TABS, type QueueTab } from "../../routes.ts";
 import { recordSample } from "../../stats/samples.ts";
 import { shortCount } from "../../text/format.ts";
@@ -54,9 +48,13 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
     ({ queues }: ListQueueStatsResponse, signal: AbortSignal) => loadQueue(queue, queues, signal),
     [queue],
   );
-  const { value, problem, refresh } = useStream(watch, read);
-  const needsWorkers = tab === "now" || value?.stats.some(mayNeedDiagnosis);
-  const workers = useWorkerLists(needsWorkers ? [queue] : [], WORKERS_EVERY_MS, value?.stats);
+  const { value, problem, refresh: refreshStats } = useStream(watch, read);
+  const health = useQueueHealth(queue);
+  const refresh = (): void => {
+    refreshStats();
+    health.refresh();
+  };
+  const workers = useWorkerLists(tab === "now" ? [queue] : [], WORKERS_EVERY_MS);
   const deadLettersOf = useOwnDeadLetters(value?.stats ?? []);
   const above = <Link to={{ page: "queues" }}>Queues</Link>;
   if (value === undefined) {
@@ -78,7 +76,12 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
   const actions = <Actions description={description} onChange={refresh} />;
   return (
     <Page title={queue} breadcrumbs={above} badges={marks} actions={actions}>
-      <Notices findings={queueFindings(value.stats, workers, value.deadLetterQueues)} />
+      <Notices findings={queueNotices(health.value?.findings ?? [])} />
+      {unknownHealthOf(health).map((text) => (
+        <p key={text} className="quiet">
+          {text}
+        </p>
+      ))}
       <Tabs.Root
         value={tab}
         onValueChange={(next: QueueTab) => goTo({ page: "queue", queue, tab: next })}
@@ -140,5 +143,5 @@ function TabList({ current, deadLetters, schedules = 0 }: TabListProps): ReactNo
 async function loadQueue(queue: string, stats: readonly QueueStats[], signal: AbortSignal) {
   const description = await queueApi.describeQueue({ queue }, { signal });
   for (const found of stats) recordSample(found, Date.now());
-  return { description, stats, deadLetterQueues: await deadLetterQueuesOf(stats, signal) };
+  return { description, stats };
 }

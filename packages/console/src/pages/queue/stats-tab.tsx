@@ -25,7 +25,13 @@ interface StatsTabProps {
 /** Shows a queue's statistics and workers, and says if messages have expired or groups are being deprioritised. */
 export function StatsTab({ description, stats, deadLetters, workers }: StatsTabProps): ReactNode {
   const { queue, noisyGroups, availableQuiet, partitions } = description;
-  const { expired = 0n, lastExpiredAtMs } = stats[0] ?? {};
+  // Without a worker, the jobs would wait even if there were no limit.
+  const {
+    expired = 0n,
+    lastExpiredAtMs,
+    limitedBy = "",
+    workers: workerCount = 0,
+  } = stats[0] ?? {};
   // Every refusal is audited, so the panels that need the inspect right stop polling after the first one.
   const [isDenied, setDenied] = useState(false);
   const onDenied = useCallback(() => setDenied(true), []);
@@ -48,7 +54,7 @@ export function StatsTab({ description, stats, deadLetters, workers }: StatsTabP
       {mayRead && hasHistory && (
         <TimingCharts queue={queue} running={running} oldestJob={oldestJob} />
       )}
-      <DeliveryStatus description={description} limitedBy={stats[0]?.limitedBy ?? ""} />
+      <DeliveryStatus description={description} limitedBy={workerCount > 0 ? limitedBy : ""} />
       {mayRead ? (
         <MessageGroups description={description} onDenied={onDenied} />
       ) : (

@@ -1,5 +1,4 @@
 /** The console's page for the workers of all queues. */
-import { BACKLOGS_EXAMINED_MAX } from "@kqueuey/contract";
 import { type ReactNode, useCallback, useState } from "react";
 import { inspectApi } from "../../api/clients.ts";
 import { useCluster } from "../../api/cluster.ts";
@@ -11,6 +10,8 @@ import { Page } from "../page.tsx";
 import { WorkerTable } from "./worker-table.tsx";
 
 const REFRESH_MS = 5_000;
+/** The number of queues whose own lists are requested. */
+const LISTED_QUEUES_MAX = 50;
 
 /** Lists the workers of every queue that the access key may inspect, ordered by name. */
 export function AllWorkers(): ReactNode {
@@ -23,7 +24,7 @@ export function AllWorkers(): ReactNode {
   const { value, problem, isStale } = usePolling(load, REFRESH_MS);
   // The cluster-wide list has only each worker's totals, so the counts per queue need one request per queue.
   const shared = new Set(value?.workers.flatMap(({ queues }) => (queues.length > 1 ? queues : [])));
-  const lists = useWorkerLists([...shared].slice(0, BACKLOGS_EXAMINED_MAX), 2 * REFRESH_MS);
+  const lists = useWorkerLists([...shared].slice(0, LISTED_QUEUES_MAX), 2 * REFRESH_MS);
   // The previous page stays visible while the next one loads.
   const nextAfter = value?.nextAfter === after ? undefined : value?.nextAfter;
   return (
@@ -31,8 +32,13 @@ export function AllWorkers(): ReactNode {
       <section className="panel" aria-label="All workers">
         {(value === undefined || problem) && <Loading text="Loading workers …" problem={problem} />}
         <WorkerTable workers={value?.workers ?? []} lists={lists} />
-        {value?.workers.length === 0 && !isStale && <NoWorkers />}
-        {value?.isIncomplete && <p className="quiet panel__foot">Some workers may be missing.</p>}
+        {value?.workers.length === 0 && !value.isIncomplete && !isStale && <NoWorkers />}
+        {value?.isIncomplete && (
+          <p className="quiet panel__foot">
+            Some workers may be missing. After a failover, a busy worker is listed only once it
+            calls again.
+          </p>
+        )}
       </section>
       {(nextAfter !== undefined || cursors.length > 0) && (
         <Pager cursors={cursors} nextAfter={nextAfter} onChange={setCursors} />

@@ -8,6 +8,7 @@ import { FIND_HANDLERS } from "./find.ts";
 import type { Handlers } from "./handler-types.ts";
 import { INSPECTION_HANDLERS } from "./inspection.ts";
 import { JOB_HANDLERS } from "./job-control.ts";
+import { QUEUE_HEALTH_HANDLERS } from "./queue-health.ts";
 import { TOPIC_HANDLERS } from "./topics.ts";
 
 /** A handler as a transport sees it. The transport must decode `request` with the descriptor of the handler's method. */
@@ -22,6 +23,7 @@ export const HANDLERS: Handlers<SchemaMethod> = {
   ...ADMINISTRATION_HANDLERS,
   ...FIND_HANDLERS,
   ...INSPECTION_HANDLERS,
+  ...QUEUE_HEALTH_HANDLERS,
   ...JOB_HANDLERS,
   ...TOPIC_HANDLERS,
 };

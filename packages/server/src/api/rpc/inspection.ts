@@ -40,7 +40,7 @@ const STATS_LIMIT_DEFAULT = 100;
 
 /** The handlers of InspectService. */
 export const INSPECTION_HANDLERS: Handlers<
-  Exclude<keyof typeof InspectService.method, "findMessages">
+  Exclude<keyof typeof InspectService.method, "findMessages" | "getQueueHealth">
 > = {
   async peekMessages(broker, caller, request) {
     const context = contextFor(caller, request.queue, "");
@@ -207,7 +207,8 @@ function textOf(body: Uint8Array, length: number): string | undefined {
   return undefined;
 }
 
-function toQueueStats(stats: QueueStats): MessageInitShape<typeof QueueStatsSchema> {
+/** Converts the statistics of a queue to their protobuf form. */
+export function toQueueStats(stats: QueueStats): MessageInitShape<typeof QueueStatsSchema> {
   const { lastExpiredAtMs, lastExpiredAgoMs, ...rest } = stats;
   const oldestMs = BigInt(Math.round(stats.oldestMs));
   return {

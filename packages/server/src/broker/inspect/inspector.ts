@@ -19,6 +19,7 @@ import {
   METADATA_GROUP,
   QUEUE_STATS_SORTS,
 } from "@kqueuey/replica";
+import { forEachInBatches } from "../batches.ts";
 import type { CallContext } from "../broker.ts";
 import { ignoreNotFound } from "../calls/engine-call.ts";
 import { type Holder, holdersOf } from "../calls/holders.ts";
@@ -54,6 +55,7 @@ import { searchMessages } from "./message-search.ts";
 import { withWorkers } from "./message-workers.ts";
 import { type HolderPage, mergePeeks } from "./peek-pages.ts";
 import { listQueueStats, type QueueStatsDeps } from "./queue-stats.ts";
+import { type ObservedStats, type QueueSurvey, surveyQueues } from "./queue-survey.ts";
 
 const ORDERS: Readonly<Record<Exclude<PeekedState, "finished">, PeekOrder>> = {
   next: "next",
@@ -275,13 +277,27 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
     const names = query.queues.map((name) => name.slice(0, UNMATCHABLE_LENGTH));
     const kind = query.omitManaged ? "ownerStats" : "stats";
     const statsQuery = { ...query, kind, sort, search, names } as const;
-    const deps: QueueStatsDeps = {
+    const page = await listQueueStats(this.#statsDeps(), statsQuery, context.signal);
+    return { ...page, queues: page.queues.map((stats) => this.#withLocalFacts(stats)) };
+  }
+
+  /** Reads the statistics of these queues, or of all queues if `names` is empty, from the groups that respond. */
+  async surveyQueues(names: readonly string[]): Promise<QueueSurvey> {
+    const { host } = this.#calls;
+    const survey = await surveyQueues(this.#statsDeps(), host, names);
+    const queues: ObservedStats[] = [];
+    await forEachInBatches(host, survey.queues, (each) => {
+      queues.push({ ...each, stats: this.#withLocalFacts(each.stats) });
+    });
+    return { ...survey, queues };
+  }
+
+  #statsDeps(): QueueStatsDeps {
+    return {
       calls: this.#calls,
       isPaused: (queue) => this.#pauses.pausedAtMs(queue) !== undefined,
       clusterNow: (group) => this.#clusterNow(group),
     };
-    const page = await listQueueStats(deps, statsQuery, context.signal);
-    return { ...page, queues: page.queues.map((stats) => this.#withLocalFacts(stats)) };
   }
 
   /** Adds what a diagnosis needs to tell whether the queue is full, or is losing jobs to its retention period. */

@@ -1,10 +1,10 @@
 /** Tests the failure rate, dead letters, workers and active limit in the statistics of whole clusters. */
 import { must } from "@kqueuey/base";
-import { diagnoseBacklog } from "@kqueuey/contract";
 import { describe, expect, test } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
 import { context, FIFO, message, numbered } from "../../../test/partition-bench.ts";
 import { listVisibleQueueStats } from "../../auth/visible-queue-stats.ts";
+import { diagnoseBacklog } from "../health/backlog.ts";
 import type { QueueStats, QueueStatsPage } from "../inspect-api.ts";
 
 const ALL = { search: "", queues: [], sort: "name", descending: false, offset: 0, limit: 100 };

@@ -27,7 +27,7 @@ type StatsQuery = Extract<InspectQuery, { kind: "stats" | "ownerStats" }>;
 type StatsResult = Extract<InspectResult, { kind: "stats" }>;
 
 /** The page of one group. Its total leaves out the workers of partitions. */
-interface GroupPage extends QueueStatsPage {
+export interface GroupPage extends QueueStatsPage {
   /** All partitions that match the filter. */
   readonly partitions: readonly QueueStats[];
   readonly partitionWorkers: readonly PartitionedWorkers[];
@@ -82,7 +82,8 @@ export async function listQueueStats(
   return { ...page, queues };
 }
 
-function sizeOf({ available, inFlight, delayed }: QueueStats): number {
+/** Counts the messages of a queue in all states. */
+export function sizeOf({ available, inFlight, delayed }: QueueStats): number {
   return available + inFlight + delayed;
 }
 
@@ -102,35 +103,51 @@ async function readPage(
       : readHead(deps, METADATA_GROUP, query, signal),
     ...dataGroups.map((group) => readHead(deps, group, query, signal)),
   ]);
-  const partitioned = sumByQueue(pages.flatMap(({ partitions }) => partitions));
-  const all = pages.flatMap(({ queues }) => queues);
-  // For a moment after a queue's first change, its former location still lists it as a whole queue.
-  const whole = all.filter(({ queue }) => !partitioned.has(queue));
-  const twice = all.filter(({ queue }) => partitioned.has(queue));
-  const sums = sumByQueue([...partitioned.values(), ...twice]);
-  const workersByQueue = countWorkers(pages.flatMap((page) => page.partitionWorkers));
-  for (const [id, { workers }] of workersByQueue) {
-    const stats = sums.get(deps.calls.directory.nameOf(id) ?? "");
-    if (stats !== undefined) sums.set(stats.queue, { ...stats, workers });
-  }
-  const sorted = [...whole, ...Array.from(sums.values(), withoutHealthyDeliveries)].sort(
-    comparatorOf(query),
-  );
-  const uncounted = (first.details?.partitionedQueues ?? 0) - twice.length;
+  const { queues, partitionedCount, twiceCount, partitionedWorkers } = mergePages(deps, pages);
+  const sorted = queues.sort(comparatorOf(query));
+  const uncounted = (first.details?.partitionedQueues ?? 0) - twiceCount;
   const owners = pages.flatMap(({ ownerTotal }) => ownerTotal ?? []);
   const summed = totalOf(pages.map(({ total }) => total));
-  const workers = [...workersByQueue.values()].reduce(
-    (sum, each) => sum + each.workers,
-    summed.workers,
-  );
+  const workers = summed.workers + partitionedWorkers;
   return {
     queues: sorted.slice(query.offset, query.offset + query.limit),
     total: { ...summed, workers },
     ...(owners.length === pages.length && {
       ownerTotal: ownerTotalOf(owners, { ...summed, workers }),
     }),
-    found: pages.reduce((sum, { found }) => sum + found, sums.size - twice.length),
+    found: pages.reduce((sum, { found }) => sum + found, partitionedCount - twiceCount),
     queueCount: pages.reduce((sum, { queueCount }) => sum + queueCount, uncounted),
+  };
+}
+
+/** The queues of the pages of several groups. */
+interface MergedPages {
+  readonly queues: QueueStats[];
+  readonly partitionedCount: number;
+  /** The number of partitioned queues that a page has also listed as a whole queue. */
+  readonly twiceCount: number;
+  readonly partitionedWorkers: number;
+}
+
+/** Combines the pages of several groups, and adds up the partitions of each queue. */
+export function mergePages(deps: QueueStatsDeps, pages: readonly GroupPage[]): MergedPages {
+  const partitioned = sumByQueue(pages.flatMap(({ partitions }) => partitions));
+  const all = pages.flatMap(({ queues }) => queues);
+  // For a moment after a queue's first change, its former location still lists it as a whole queue.
+  const whole = all.filter(({ queue }) => !partitioned.has(queue));
+  const twice = all.filter(({ queue }) => partitioned.has(queue));
+  const sums = sumByQueue([...partitioned.values(), ...twice]);
+  let partitionedWorkers = 0;
+  for (const [id, { workers }] of countWorkers(pages.flatMap((page) => page.partitionWorkers))) {
+    partitionedWorkers += workers;
+    const stats = sums.get(deps.calls.directory.nameOf(id) ?? "");
+    if (stats !== undefined) sums.set(stats.queue, { ...stats, workers });
+  }
+  return {
+    queues: [...whole, ...Array.from(sums.values(), withoutHealthyDeliveries)],
+    partitionedCount: sums.size,
+    twiceCount: twice.length,
+    partitionedWorkers,
   };
 }
 
@@ -194,7 +211,18 @@ function sumByQueue(all: readonly QueueStats[]): Map<string, QueueStats> {
       recentDeliveries: (known.recentDeliveries ?? 0) + (stats.recentDeliveries ?? 0),
       recentExpiries: (known.recentExpiries ?? 0) + (stats.recentExpiries ?? 0),
     };
-    sums.set(queue, { ...sum, ...limit, ...recent, queue, isPaused, deadLetterQueue, workers });
+    const failedMessages = (known.failedMessages ?? 0) + (stats.failedMessages ?? 0);
+    const failed = failedMessages === 0 ? {} : { failedMessages };
+    sums.set(queue, {
+      ...sum,
+      ...limit,
+      ...recent,
+      ...failed,
+      queue,
+      isPaused,
+      deadLetterQueue,
+      workers,
+    });
   }
   return sums;
 }
@@ -267,7 +295,8 @@ async function readHead(
   }
 }
 
-async function askLeader(
+/** Sends a query for statistics to the leader of a group. */
+export async function askLeader(
   engine: DirectoryEngine,
   group: GroupId,
   query: StatsQuery,
@@ -285,7 +314,7 @@ async function askLeader(
 }
 
 /** Converts a leader's ids, rates and cluster times to names, rates per second and ages. */
-function toPage(deps: QueueStatsDeps, group: GroupId, result: StatsResult): GroupPage {
+export function toPage(deps: QueueStatsDeps, group: GroupId, result: StatsResult): GroupPage {
   const { engine, directory } = deps.calls;
   const nowMs = deps.clusterNow(group) ?? 0;
   // Every replica counts expiries itself, so those of group 0 do not depend on the leader's version.
@@ -327,7 +356,7 @@ function toPage(deps: QueueStatsDeps, group: GroupId, result: StatsResult): Grou
   const rowOf = (seen: QueueStatsRow & { readonly parent?: QueueId }): QueueStats => ({
     queue: seen.name,
     ...statsOf(seen, expiriesById.get(seen.id), activityById.get(seen.id)),
-    ...limitOf(activityById.get(seen.id)),
+    ...optionalFieldsOf(activityById.get(seen.id)),
     ...recentById.get(seen.id),
     isPaused: deps.isPaused(seen.parent ?? seen.id),
     deadLetterQueue:
@@ -350,8 +379,14 @@ function withoutHealthyDeliveries(stats: QueueStats): QueueStats {
   return recentFailures + recentExpiries > 0 ? stats : others;
 }
 
-function limitOf(activity: QueueActivity | undefined): Pick<QueueStats, "limitedBy"> {
-  return activity?.limit === undefined ? {} : { limitedBy: activity.limit };
+function optionalFieldsOf(
+  activity: QueueActivity | undefined,
+): Pick<QueueStats, "limitedBy" | "failedMessages"> {
+  const { limit, failedMessages } = activity ?? {};
+  return {
+    ...(limit && { limitedBy: limit }),
+    ...(failedMessages !== undefined && { failedMessages }),
+  };
 }
 
 /** Returns the order in which each leader sorts its own queues. Only a sort by name reverses the names. */

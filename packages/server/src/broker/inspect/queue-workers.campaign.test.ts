@@ -186,6 +186,10 @@ test.each([
     const job = await bench.holdOne({ worker: "ada" });
     bench.cluster.advance(3_000);
     bench.failOver("q");
+    const all = await bench.run((broker) => broker.listClusterWorkers(context(), { after: "" }));
+    expect(all).toMatchObject(
+      holder === "ada" ? { workers: [{ name: "ada" }] } : { workers: [], isIncomplete: true },
+    );
     expect((await bench.explain("q", job.messageId)).text).toContain(` s on ${holder},`);
     expect((await bench.work()).oldestJob?.runningMs).toBeGreaterThanOrEqual(3_000);
     await bench.renew([job], 2_000);

@@ -50,7 +50,7 @@ export async function checkHasNoSources(
 }
 
 /** Returns the sorted names of the other queues whose policy names this one. A managed queue has its own rule. */
-function sourceQueuesOf(machine: QueueMachine, queue: string): readonly string[] {
+export function sourceQueuesOf(machine: QueueMachine, queue: string): readonly string[] {
   const target = machine.findQueue(queue)?.queueId;
   if (target === undefined || ownerOfManagedQueue(queue) !== undefined) return [];
   const remote = machine.remoteQueues.deadLetterSources.get(target) ?? [];

@@ -6,7 +6,7 @@ import { inPromisedOrder, withoutPosition } from "../freedoms.ts";
 import { callText, type Step, shrinkable, step } from "../step.ts";
 import { ROUND_MS } from "../timing.ts";
 import type { Generator, Target } from "./choices.ts";
-import { FIND_MESSAGES } from "./find.ts";
+import { CONTEXT, FIND_MESSAGES } from "./find.ts";
 import { readHistory } from "./history.ts";
 import { LIST_MESSAGE_GROUPS } from "./message-groups.ts";
 import { isNotEmpty } from "./messages.ts";
@@ -71,6 +71,18 @@ export const INSPECTION_GENERATORS = {
         return isNotEmpty(samples) || (isAfterFailure && elapsedMs >= FIRST_SAMPLE_MS_MAX);
       };
       return [step(callText("waitForHistory", queue), run, (hasSamples) => hasSamples)];
+    },
+  },
+  getQueueHealth: {
+    weight: 1,
+    // Diagnoses rest on what each leader has seen, so only the number of judged queues is compared.
+    generate() {
+      const run = async ({ deployment, node }: Caller) => {
+        await deployment.avoidFailures();
+        const check = deployment.operation(node, "getQueueHealth");
+        return (await check(CONTEXT, { queue: "", search: "" })).queueCount;
+      };
+      return [step("getQueueHealth().queueCount", run, (count) => count > 0)];
     },
   },
   clusterStatus: { weight: 1, generate: () => [pausedQueues()] },

@@ -4,6 +4,8 @@
 
 import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
+import type { Finding } from "./finding_pb.ts";
+import { file_kqueuey_v1_finding } from "./finding_pb.ts";
 import type { ExplainMessageRequestSchema, ExplainMessageResponseSchema, PeekedMessage, PeekMessagesRequestSchema, PeekMessagesResponseSchema } from "./look_pb.ts";
 import { file_kqueuey_v1_look } from "./look_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
@@ -12,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/inspect.proto.
  */
 export const file_kqueuey_v1_inspect: GenFile = /*@__PURE__*/
-  fileDesc("ChhrcXVldWV5L3YxL2luc3BlY3QucHJvdG8SCmtxdWV1ZXkudjEijgEKFUxpc3RRdWV1ZVN0YXRzUmVxdWVzdBIOCgZzZWFyY2gYASABKAkSDAoEc29ydBgCIAEoCRISCgpkZXNjZW5kaW5nGAMgASgIEg4KBm9mZnNldBgEIAEoDRINCgVsaW1pdBgFIAEoDRIOCgZxdWV1ZXMYBiADKAkSFAoMb21pdF9tYW5hZ2VkGAcgASgIIs0BChZMaXN0UXVldWVTdGF0c1Jlc3BvbnNlEiYKBnF1ZXVlcxgBIAMoCzIWLmtxdWV1ZXkudjEuUXVldWVTdGF0cxINCgVmb3VuZBgCIAEoDRIlCgV0b3RhbBgDIAEoCzIWLmtxdWV1ZXkudjEuUXVldWVTdGF0cxITCgtxdWV1ZV9jb3VudBgEIAEoDRIwCgtvd25lcl90b3RhbBgFIAEoCzIWLmtxdWV1ZXkudjEuUXVldWVTdGF0c0gAiAEBQg4KDF9vd25lcl90b3RhbCKHBQoKUXVldWVTdGF0cxINCgVxdWV1ZRgBIAEoCRIRCglhdmFpbGFibGUYAiABKA0SEQoJaW5fZmxpZ2h0GAMgASgNEg8KB2RlbGF5ZWQYBCABKA0SEQoJb2xkZXN0X21zGAUgASgEEhcKD3NlbnRfcGVyX3NlY29uZBgGIAEoARIbChNyZWNlaXZlZF9wZXJfc2Vjb25kGAcgASgBEhoKEmRlbGV0ZWRfcGVyX3NlY29uZBgIIAEoARIYChByZWNlaXZlc193YWl0aW5nGAkgASgNEhEKCWlzX3BhdXNlZBgKIAEoCBIeChFkZWFkX2xldHRlcl9xdWV1ZRgLIAEoCUgAiAEBEg8KB2V4cGlyZWQYDCABKAQSHwoSbGFzdF9leHBpcmVkX2F0X21zGA0gASgESAGIAQESGQoRZmFpbGVkX3Blcl9zZWNvbmQYDiABKAESFAoMZGVhZF9sZXR0ZXJzGA8gASgNEg8KB3dvcmtlcnMYECABKA0SEgoKbGltaXRlZF9ieRgRIAEoCRIXCg9yZWNlbnRfZmFpbHVyZXMYEiABKA0SGQoRcmVjZW50X2RlbGl2ZXJpZXMYEyABKA0SFwoPcmVjZW50X2V4cGlyaWVzGBQgASgNEiAKE2xhc3RfZXhwaXJlZF9hZ29fbXMYFSABKARIAogBARIUCgxtYXhfbWVzc2FnZXMYFiABKA0SFgoOaXNfYXVkaXRfcXVldWUYFyABKAgSFwoPc3RhbGxlZF9wYXJlbnRzGBggASgNQhQKEl9kZWFkX2xldHRlcl9xdWV1ZUIVChNfbGFzdF9leHBpcmVkX2F0X21zQhYKFF9sYXN0X2V4cGlyZWRfYWdvX21zIj0KFkdldFF1ZXVlSGlzdG9yeVJlcXVlc3QSDQoFcXVldWUYASABKAkSFAoMb21pdF9tYW5hZ2VkGAIgASgIIkMKF0dldFF1ZXVlSGlzdG9yeVJlc3BvbnNlEigKB3NhbXBsZXMYASADKAsyFy5rcXVldWV5LnYxLlF1ZXVlU2FtcGxlItMBCgtRdWV1ZVNhbXBsZRINCgVhdF9tcxgBIAEoBBIRCglhdmFpbGFibGUYAiABKA0SEQoJaW5fZmxpZ2h0GAMgASgNEg8KB2RlbGF5ZWQYBCABKA0SEQoJb2xkZXN0X21zGAUgASgEEhcKD3NlbnRfcGVyX3NlY29uZBgGIAEoARIbChNyZWNlaXZlZF9wZXJfc2Vjb25kGAcgASgBEhoKEmRlbGV0ZWRfcGVyX3NlY29uZBgIIAEoARIZChFmYWlsZWRfcGVyX3NlY29uZBgJIAEoASI7ChhMaXN0TWVzc2FnZUdyb3Vwc1JlcXVlc3QSDQoFcXVldWUYASABKAkSEAoIZ3JvdXBfaWQYAiABKAkiVwoZTGlzdE1lc3NhZ2VHcm91cHNSZXNwb25zZRIoCgZncm91cHMYASADKAsyGC5rcXVldWV5LnYxLk1lc3NhZ2VHcm91cBIQCghoYXNfbW9yZRgCIAEoCCKFAQoMTWVzc2FnZUdyb3VwEhAKCGdyb3VwX2lkGAEgASgJEhAKCG1lc3NhZ2VzGAIgASgNEhEKCWluX2ZsaWdodBgDIAEoDRISCgpsaW1pdGVkX2J5GAQgASgJEhkKDHJlbWFpbmluZ19tcxgFIAEoBEgAiAEBQg8KDV9yZW1haW5pbmdfbXMicwoTRmluZE1lc3NhZ2VzUmVxdWVzdBIMCgR0ZXh0GAEgASgJEgoKAmJ5GAIgASgJEg4KBnF1ZXVlcxgDIAMoCRIQCghzaW5jZV9tcxgEIAEoBBIQCgh1bnRpbF9tcxgFIAEoBBIOCgZjdXJzb3IYBiABKAkioQEKFEZpbmRNZXNzYWdlc1Jlc3BvbnNlEikKB21hdGNoZXMYASADKAsyGC5rcXVldWV5LnYxLkZvdW5kTWVzc2FnZRIjCgRnYXBzGAIgAygLMhUua3F1ZXVleS52MS5TZWFyY2hHYXASEAoIZXhhbWluZWQYAyABKA0SFwoPcXVldWVzX3NlYXJjaGVkGAQgASgNEg4KBmN1cnNvchgFIAEoCSJoCgxGb3VuZE1lc3NhZ2USDQoFcXVldWUYASABKAkSDQoFc3RhdGUYAiABKAkSDgoGaG9sZGVyGAMgASgJEioKB21lc3NhZ2UYBCABKAsyGS5rcXVldWV5LnYxLlBlZWtlZE1lc3NhZ2UiOQoJU2VhcmNoR2FwEg4KBnJlYXNvbhgBIAEoCRIOCgZxdWV1ZXMYAiADKAkSDAoEdGV4dBgDIAEoCSIjChJMaXN0V29ya2Vyc1JlcXVlc3QSDQoFcXVldWUYASABKAkihAEKE0xpc3RXb3JrZXJzUmVzcG9uc2USKAoHd29ya2VycxgBIAMoCzIXLmtxdWV1ZXkudjEuUXVldWVXb3JrZXISEAoIaGFzX21vcmUYAiABKAgSKAoEd29yaxgDIAEoCzIVLmtxdWV1ZXkudjEuUXVldWVXb3JrSACIAQFCBwoFX3dvcmsiKgoZTGlzdENsdXN0ZXJXb3JrZXJzUmVxdWVzdBINCgVhZnRlchgBIAEoCSKFAQoaTGlzdENsdXN0ZXJXb3JrZXJzUmVzcG9uc2USKAoHd29ya2VycxgBIAMoCzIXLmtxdWV1ZXkudjEuUXVldWVXb3JrZXISFwoKbmV4dF9hZnRlchgCIAEoCUgAiAEBEhUKDWlzX2luY29tcGxldGUYAyABKAhCDQoLX25leHRfYWZ0ZXIi0QIKCVF1ZXVlV29yaxITCgtvYnNlcnZlZF9tcxgBIAEoBBIhChRsYXN0X2ZpbmlzaGVkX2Fnb19tcxgCIAEoBEgAiAEBEhgKC21lYW5fcnVuX21zGAMgASgESAGIAQESGwoObG9uZ2VzdF9ydW5fbXMYBCABKARIAogBARIPCgdydW5uaW5nGAUgASgNEi8KCm9sZGVzdF9qb2IYBiABKAsyFi5rcXVldWV5LnYxLlJ1bm5pbmdKb2JIA4gBARIjCgV0b3RhbBgHIAEoCzIULmtxdWV1ZXkudjEuSG9zdFdvcmsSIwoFaG9zdHMYCCADKAsyFC5rcXVldWV5LnYxLkhvc3RXb3JrQhcKFV9sYXN0X2ZpbmlzaGVkX2Fnb19tc0IOCgxfbWVhbl9ydW5fbXNCEQoPX2xvbmdlc3RfcnVuX21zQg0KC19vbGRlc3Rfam9iIocCCghIb3N0V29yaxIMCgRob3N0GAEgASgJEhAKCGZpbmlzaGVkGAIgASgNEg4KBmZhaWxlZBgDIAEoDRIPCgdjcmFzaGVzGAQgASgNEiAKE2xhc3RfY3Jhc2hlZF9hZ29fbXMYBSABKARIAIgBARIcChRjb25zZWN1dGl2ZV9mYWlsdXJlcxgGIAEoDRIUCgxsYXN0X2ZhaWx1cmUYByABKAkSHwoSbGFzdF9mYWlsZWRfYWdvX21zGAggASgESAGIAQESFAoMZmFpbGluZ19qb2JzGAkgASgNQhYKFF9sYXN0X2NyYXNoZWRfYWdvX21zQhUKE19sYXN0X2ZhaWxlZF9hZ29fbXMiQwoKUnVubmluZ0pvYhINCgVxdWV1ZRgBIAEoCRISCgptZXNzYWdlX2lkGAIgASgJEhIKCnJ1bm5pbmdfbXMYAyABKAQizwIKC1F1ZXVlV29ya2VyEgwKBG5hbWUYASABKAkSGAoQbGFzdF9zZWVuX2Fnb19tcxgCIAEoBBIPCgdpc19idXN5GAMgASgIEgwKBGhvc3QYBCABKAkSGwoOc3RhcnRlZF9hZ29fbXMYBSABKARIAIgBARIYCgtjb25jdXJyZW5jeRgGIAEoDUgBiAEBEg4KBnF1ZXVlcxgHIAMoCRIPCgdydW5uaW5nGAggASgNEg8KB2Fib3J0ZWQYCSABKA0SLwoKb2xkZXN0X2pvYhgKIAEoCzIWLmtxdWV1ZXkudjEuUnVubmluZ0pvYkgCiAEBEhcKD3JlY2VudF9mYWlsdXJlcxgLIAEoDRIUCgxsYXN0X2ZhaWx1cmUYDCABKAlCEQoPX3N0YXJ0ZWRfYWdvX21zQg4KDF9jb25jdXJyZW5jeUINCgtfb2xkZXN0X2pvYjK3BgoOSW5zcGVjdFNlcnZpY2USUQoMUGVla01lc3NhZ2VzEh8ua3F1ZXVleS52MS5QZWVrTWVzc2FnZXNSZXF1ZXN0GiAua3F1ZXVleS52MS5QZWVrTWVzc2FnZXNSZXNwb25zZRJXCg5FeHBsYWluTWVzc2FnZRIhLmtxdWV1ZXkudjEuRXhwbGFpbk1lc3NhZ2VSZXF1ZXN0GiIua3F1ZXVleS52MS5FeHBsYWluTWVzc2FnZVJlc3BvbnNlElcKDkxpc3RRdWV1ZVN0YXRzEiEua3F1ZXVleS52MS5MaXN0UXVldWVTdGF0c1JlcXVlc3QaIi5rcXVldWV5LnYxLkxpc3RRdWV1ZVN0YXRzUmVzcG9uc2USWgoPV2F0Y2hRdWV1ZVN0YXRzEiEua3F1ZXVleS52MS5MaXN0UXVldWVTdGF0c1JlcXVlc3QaIi5rcXVldWV5LnYxLkxpc3RRdWV1ZVN0YXRzUmVzcG9uc2UwARJaCg9HZXRRdWV1ZUhpc3RvcnkSIi5rcXVldWV5LnYxLkdldFF1ZXVlSGlzdG9yeVJlcXVlc3QaIy5rcXVldWV5LnYxLkdldFF1ZXVlSGlzdG9yeVJlc3BvbnNlEmAKEUxpc3RNZXNzYWdlR3JvdXBzEiQua3F1ZXVleS52MS5MaXN0TWVzc2FnZUdyb3Vwc1JlcXVlc3QaJS5rcXVldWV5LnYxLkxpc3RNZXNzYWdlR3JvdXBzUmVzcG9uc2USTgoLTGlzdFdvcmtlcnMSHi5rcXVldWV5LnYxLkxpc3RXb3JrZXJzUmVxdWVzdBofLmtxdWV1ZXkudjEuTGlzdFdvcmtlcnNSZXNwb25zZRJjChJMaXN0Q2x1c3RlcldvcmtlcnMSJS5rcXVldWV5LnYxLkxpc3RDbHVzdGVyV29ya2Vyc1JlcXVlc3QaJi5rcXVldWV5LnYxLkxpc3RDbHVzdGVyV29ya2Vyc1Jlc3BvbnNlElEKDEZpbmRNZXNzYWdlcxIfLmtxdWV1ZXkudjEuRmluZE1lc3NhZ2VzUmVxdWVzdBogLmtxdWV1ZXkudjEuRmluZE1lc3NhZ2VzUmVzcG9uc2VCFloUa3F1ZXVleS92MTtrcXVldWV5djFiBnByb3RvMw", [file_kqueuey_v1_look]);
+  fileDesc("ChhrcXVldWV5L3YxL2luc3BlY3QucHJvdG8SCmtxdWV1ZXkudjEijgEKFUxpc3RRdWV1ZVN0YXRzUmVxdWVzdBIOCgZzZWFyY2gYASABKAkSDAoEc29ydBgCIAEoCRISCgpkZXNjZW5kaW5nGAMgASgIEg4KBm9mZnNldBgEIAEoDRINCgVsaW1pdBgFIAEoDRIOCgZxdWV1ZXMYBiADKAkSFAoMb21pdF9tYW5hZ2VkGAcgASgIIs0BChZMaXN0UXVldWVTdGF0c1Jlc3BvbnNlEiYKBnF1ZXVlcxgBIAMoCzIWLmtxdWV1ZXkudjEuUXVldWVTdGF0cxINCgVmb3VuZBgCIAEoDRIlCgV0b3RhbBgDIAEoCzIWLmtxdWV1ZXkudjEuUXVldWVTdGF0cxITCgtxdWV1ZV9jb3VudBgEIAEoDRIwCgtvd25lcl90b3RhbBgFIAEoCzIWLmtxdWV1ZXkudjEuUXVldWVTdGF0c0gAiAEBQg4KDF9vd25lcl90b3RhbCKgBQoKUXVldWVTdGF0cxINCgVxdWV1ZRgBIAEoCRIRCglhdmFpbGFibGUYAiABKA0SEQoJaW5fZmxpZ2h0GAMgASgNEg8KB2RlbGF5ZWQYBCABKA0SEQoJb2xkZXN0X21zGAUgASgEEhcKD3NlbnRfcGVyX3NlY29uZBgGIAEoARIbChNyZWNlaXZlZF9wZXJfc2Vjb25kGAcgASgBEhoKEmRlbGV0ZWRfcGVyX3NlY29uZBgIIAEoARIYChByZWNlaXZlc193YWl0aW5nGAkgASgNEhEKCWlzX3BhdXNlZBgKIAEoCBIeChFkZWFkX2xldHRlcl9xdWV1ZRgLIAEoCUgAiAEBEg8KB2V4cGlyZWQYDCABKAQSHwoSbGFzdF9leHBpcmVkX2F0X21zGA0gASgESAGIAQESGQoRZmFpbGVkX3Blcl9zZWNvbmQYDiABKAESFAoMZGVhZF9sZXR0ZXJzGA8gASgNEg8KB3dvcmtlcnMYECABKA0SEgoKbGltaXRlZF9ieRgRIAEoCRIXCg9yZWNlbnRfZmFpbHVyZXMYEiABKA0SGQoRcmVjZW50X2RlbGl2ZXJpZXMYEyABKA0SFwoPcmVjZW50X2V4cGlyaWVzGBQgASgNEiAKE2xhc3RfZXhwaXJlZF9hZ29fbXMYFSABKARIAogBARIUCgxtYXhfbWVzc2FnZXMYFiABKA0SFgoOaXNfYXVkaXRfcXVldWUYFyABKAgSFwoPc3RhbGxlZF9wYXJlbnRzGBggASgNEhcKD2ZhaWxlZF9tZXNzYWdlcxgZIAEoDUIUChJfZGVhZF9sZXR0ZXJfcXVldWVCFQoTX2xhc3RfZXhwaXJlZF9hdF9tc0IWChRfbGFzdF9leHBpcmVkX2Fnb19tcyI2ChVHZXRRdWV1ZUhlYWx0aFJlcXVlc3QSDQoFcXVldWUYASABKAkSDgoGc2VhcmNoGAIgASgJIqcDChZHZXRRdWV1ZUhlYWx0aFJlc3BvbnNlEioKCGZpbmRpbmdzGAEgAygLMhgua3F1ZXVleS52MS5RdWV1ZUZpbmRpbmcSIgoFbm90ZXMYAiADKAsyEy5rcXVldWV5LnYxLkZpbmRpbmcSEwoLcXVldWVfY291bnQYAyABKA0SFwoPZGlhZ25vc2VkX2NvdW50GAQgASgNEhcKD2F0dGVudGlvbl9jb3VudBgFIAEoDRIVCg11bmtub3duX2NvdW50GAYgASgNEhcKCmNvdW50ZWRfbXMYByABKARIAIgBARIqCghmYWlsdXJlcxgIIAEoCzIYLmtxdWV1ZXkudjEuUXVldWVSYW5raW5nEi4KDGRlYWRfbGV0dGVycxgJIAEoCzIYLmtxdWV1ZXkudjEuUXVldWVSYW5raW5nEigKBm9sZGVzdBgKIAEoCzIYLmtxdWV1ZXkudjEuUXVldWVSYW5raW5nEjEKD3dpdGhvdXRfd29ya2VycxgLIAEoCzIYLmtxdWV1ZXkudjEuUXVldWVSYW5raW5nQg0KC19jb3VudGVkX21zImcKDFF1ZXVlRmluZGluZxIkCgdmaW5kaW5nGAEgASgLMhMua3F1ZXVleS52MS5GaW5kaW5nEg0KBWNhdXNlGAIgASgJEg0KBWZhY3RzGAMgASgJEhMKC2lzX2V4cGVjdGVkGAQgASgIIkUKDFF1ZXVlUmFua2luZxImCgZxdWV1ZXMYASADKAsyFi5rcXVldWV5LnYxLlF1ZXVlU3RhdHMSDQoFY291bnQYAiABKA0iPQoWR2V0UXVldWVIaXN0b3J5UmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIUCgxvbWl0X21hbmFnZWQYAiABKAgiQwoXR2V0UXVldWVIaXN0b3J5UmVzcG9uc2USKAoHc2FtcGxlcxgBIAMoCzIXLmtxdWV1ZXkudjEuUXVldWVTYW1wbGUi0wEKC1F1ZXVlU2FtcGxlEg0KBWF0X21zGAEgASgEEhEKCWF2YWlsYWJsZRgCIAEoDRIRCglpbl9mbGlnaHQYAyABKA0SDwoHZGVsYXllZBgEIAEoDRIRCglvbGRlc3RfbXMYBSABKAQSFwoPc2VudF9wZXJfc2Vjb25kGAYgASgBEhsKE3JlY2VpdmVkX3Blcl9zZWNvbmQYByABKAESGgoSZGVsZXRlZF9wZXJfc2Vjb25kGAggASgBEhkKEWZhaWxlZF9wZXJfc2Vjb25kGAkgASgBIjsKGExpc3RNZXNzYWdlR3JvdXBzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIQCghncm91cF9pZBgCIAEoCSJXChlMaXN0TWVzc2FnZUdyb3Vwc1Jlc3BvbnNlEigKBmdyb3VwcxgBIAMoCzIYLmtxdWV1ZXkudjEuTWVzc2FnZUdyb3VwEhAKCGhhc19tb3JlGAIgASgIIoUBCgxNZXNzYWdlR3JvdXASEAoIZ3JvdXBfaWQYASABKAkSEAoIbWVzc2FnZXMYAiABKA0SEQoJaW5fZmxpZ2h0GAMgASgNEhIKCmxpbWl0ZWRfYnkYBCABKAkSGQoMcmVtYWluaW5nX21zGAUgASgESACIAQFCDwoNX3JlbWFpbmluZ19tcyJzChNGaW5kTWVzc2FnZXNSZXF1ZXN0EgwKBHRleHQYASABKAkSCgoCYnkYAiABKAkSDgoGcXVldWVzGAMgAygJEhAKCHNpbmNlX21zGAQgASgEEhAKCHVudGlsX21zGAUgASgEEg4KBmN1cnNvchgGIAEoCSKhAQoURmluZE1lc3NhZ2VzUmVzcG9uc2USKQoHbWF0Y2hlcxgBIAMoCzIYLmtxdWV1ZXkudjEuRm91bmRNZXNzYWdlEiMKBGdhcHMYAiADKAsyFS5rcXVldWV5LnYxLlNlYXJjaEdhcBIQCghleGFtaW5lZBgDIAEoDRIXCg9xdWV1ZXNfc2VhcmNoZWQYBCABKA0SDgoGY3Vyc29yGAUgASgJImgKDEZvdW5kTWVzc2FnZRINCgVxdWV1ZRgBIAEoCRINCgVzdGF0ZRgCIAEoCRIOCgZob2xkZXIYAyABKAkSKgoHbWVzc2FnZRgEIAEoCzIZLmtxdWV1ZXkudjEuUGVla2VkTWVzc2FnZSI5CglTZWFyY2hHYXASDgoGcmVhc29uGAEgASgJEg4KBnF1ZXVlcxgCIAMoCRIMCgR0ZXh0GAMgASgJIiMKEkxpc3RXb3JrZXJzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCSKEAQoTTGlzdFdvcmtlcnNSZXNwb25zZRIoCgd3b3JrZXJzGAEgAygLMhcua3F1ZXVleS52MS5RdWV1ZVdvcmtlchIQCghoYXNfbW9yZRgCIAEoCBIoCgR3b3JrGAMgASgLMhUua3F1ZXVleS52MS5RdWV1ZVdvcmtIAIgBAUIHCgVfd29yayIqChlMaXN0Q2x1c3RlcldvcmtlcnNSZXF1ZXN0Eg0KBWFmdGVyGAEgASgJIoUBChpMaXN0Q2x1c3RlcldvcmtlcnNSZXNwb25zZRIoCgd3b3JrZXJzGAEgAygLMhcua3F1ZXVleS52MS5RdWV1ZVdvcmtlchIXCgpuZXh0X2FmdGVyGAIgASgJSACIAQESFQoNaXNfaW5jb21wbGV0ZRgDIAEoCEINCgtfbmV4dF9hZnRlciLRAgoJUXVldWVXb3JrEhMKC29ic2VydmVkX21zGAEgASgEEiEKFGxhc3RfZmluaXNoZWRfYWdvX21zGAIgASgESACIAQESGAoLbWVhbl9ydW5fbXMYAyABKARIAYgBARIbCg5sb25nZXN0X3J1bl9tcxgEIAEoBEgCiAEBEg8KB3J1bm5pbmcYBSABKA0SLwoKb2xkZXN0X2pvYhgGIAEoCzIWLmtxdWV1ZXkudjEuUnVubmluZ0pvYkgDiAEBEiMKBXRvdGFsGAcgASgLMhQua3F1ZXVleS52MS5Ib3N0V29yaxIjCgVob3N0cxgIIAMoCzIULmtxdWV1ZXkudjEuSG9zdFdvcmtCFwoVX2xhc3RfZmluaXNoZWRfYWdvX21zQg4KDF9tZWFuX3J1bl9tc0IRCg9fbG9uZ2VzdF9ydW5fbXNCDQoLX29sZGVzdF9qb2IihwIKCEhvc3RXb3JrEgwKBGhvc3QYASABKAkSEAoIZmluaXNoZWQYAiABKA0SDgoGZmFpbGVkGAMgASgNEg8KB2NyYXNoZXMYBCABKA0SIAoTbGFzdF9jcmFzaGVkX2Fnb19tcxgFIAEoBEgAiAEBEhwKFGNvbnNlY3V0aXZlX2ZhaWx1cmVzGAYgASgNEhQKDGxhc3RfZmFpbHVyZRgHIAEoCRIfChJsYXN0X2ZhaWxlZF9hZ29fbXMYCCABKARIAYgBARIUCgxmYWlsaW5nX2pvYnMYCSABKA1CFgoUX2xhc3RfY3Jhc2hlZF9hZ29fbXNCFQoTX2xhc3RfZmFpbGVkX2Fnb19tcyJDCgpSdW5uaW5nSm9iEg0KBXF1ZXVlGAEgASgJEhIKCm1lc3NhZ2VfaWQYAiABKAkSEgoKcnVubmluZ19tcxgDIAEoBCLPAgoLUXVldWVXb3JrZXISDAoEbmFtZRgBIAEoCRIYChBsYXN0X3NlZW5fYWdvX21zGAIgASgEEg8KB2lzX2J1c3kYAyABKAgSDAoEaG9zdBgEIAEoCRIbCg5zdGFydGVkX2Fnb19tcxgFIAEoBEgAiAEBEhgKC2NvbmN1cnJlbmN5GAYgASgNSAGIAQESDgoGcXVldWVzGAcgAygJEg8KB3J1bm5pbmcYCCABKA0SDwoHYWJvcnRlZBgJIAEoDRIvCgpvbGRlc3Rfam9iGAogASgLMhYua3F1ZXVleS52MS5SdW5uaW5nSm9iSAKIAQESFwoPcmVjZW50X2ZhaWx1cmVzGAsgASgNEhQKDGxhc3RfZmFpbHVyZRgMIAEoCUIRCg9fc3RhcnRlZF9hZ29fbXNCDgoMX2NvbmN1cnJlbmN5Qg0KC19vbGRlc3Rfam9iMpAHCg5JbnNwZWN0U2VydmljZRJRCgxQZWVrTWVzc2FnZXMSHy5rcXVldWV5LnYxLlBlZWtNZXNzYWdlc1JlcXVlc3QaIC5rcXVldWV5LnYxLlBlZWtNZXNzYWdlc1Jlc3BvbnNlElcKDkV4cGxhaW5NZXNzYWdlEiEua3F1ZXVleS52MS5FeHBsYWluTWVzc2FnZVJlcXVlc3QaIi5rcXVldWV5LnYxLkV4cGxhaW5NZXNzYWdlUmVzcG9uc2USVwoOTGlzdFF1ZXVlU3RhdHMSIS5rcXVldWV5LnYxLkxpc3RRdWV1ZVN0YXRzUmVxdWVzdBoiLmtxdWV1ZXkudjEuTGlzdFF1ZXVlU3RhdHNSZXNwb25zZRJaCg9XYXRjaFF1ZXVlU3RhdHMSIS5rcXVldWV5LnYxLkxpc3RRdWV1ZVN0YXRzUmVxdWVzdBoiLmtxdWV1ZXkudjEuTGlzdFF1ZXVlU3RhdHNSZXNwb25zZTABElcKDkdldFF1ZXVlSGVhbHRoEiEua3F1ZXVleS52MS5HZXRRdWV1ZUhlYWx0aFJlcXVlc3QaIi5rcXVldWV5LnYxLkdldFF1ZXVlSGVhbHRoUmVzcG9uc2USWgoPR2V0UXVldWVIaXN0b3J5EiIua3F1ZXVleS52MS5HZXRRdWV1ZUhpc3RvcnlSZXF1ZXN0GiMua3F1ZXVleS52MS5HZXRRdWV1ZUhpc3RvcnlSZXNwb25zZRJgChFMaXN0TWVzc2FnZUdyb3VwcxIkLmtxdWV1ZXkudjEuTGlzdE1lc3NhZ2VHcm91cHNSZXF1ZXN0GiUua3F1ZXVleS52MS5MaXN0TWVzc2FnZUdyb3Vwc1Jlc3BvbnNlEk4KC0xpc3RXb3JrZXJzEh4ua3F1ZXVleS52MS5MaXN0V29ya2Vyc1JlcXVlc3QaHy5rcXVldWV5LnYxLkxpc3RXb3JrZXJzUmVzcG9uc2USYwoSTGlzdENsdXN0ZXJXb3JrZXJzEiUua3F1ZXVleS52MS5MaXN0Q2x1c3RlcldvcmtlcnNSZXF1ZXN0GiYua3F1ZXVleS52MS5MaXN0Q2x1c3RlcldvcmtlcnNSZXNwb25zZRJRCgxGaW5kTWVzc2FnZXMSHy5rcXVldWV5LnYxLkZpbmRNZXNzYWdlc1JlcXVlc3QaIC5rcXVldWV5LnYxLkZpbmRNZXNzYWdlc1Jlc3BvbnNlQhZaFGtxdWV1ZXkvdjE7a3F1ZXVleXYxYgZwcm90bzM", [file_kqueuey_v1_finding, file_kqueuey_v1_look]);
 
 /**
  * @generated from message kqueuey.v1.ListQueueStatsRequest
@@ -201,6 +203,11 @@ export type QueueStats = Message<"kqueuey.v1.QueueStats"> & {
    * The parents that wait only for failed children, or have not changed for a day.
    */
   stalledParents: number;
+
+  /**
+   * The messages for which a worker has reported a failure. It is 0 in totals.
+   */
+  failedMessages: number;
 };
 
 /**
@@ -209,6 +216,134 @@ export type QueueStats = Message<"kqueuey.v1.QueueStats"> & {
  */
 export const QueueStatsSchema: GenMessage<QueueStats> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_inspect, 2);
+
+/**
+ * @generated from message kqueuey.v1.GetQueueHealthRequest
+ */
+export type GetQueueHealthRequest = Message<"kqueuey.v1.GetQueueHealthRequest"> & {
+  /**
+   * Judges only this queue.
+   */
+  queue: string;
+
+  /**
+   * Judges only the queues whose name contains this text, ignoring case.
+   */
+  search: string;
+};
+
+/**
+ * Describes the message kqueuey.v1.GetQueueHealthRequest.
+ * Use `create(GetQueueHealthRequestSchema)` to create a new message.
+ */
+export const GetQueueHealthRequestSchema: GenMessage<GetQueueHealthRequest> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_inspect, 3);
+
+/**
+ * @generated from message kqueuey.v1.GetQueueHealthResponse
+ */
+export type GetQueueHealthResponse = Message<"kqueuey.v1.GetQueueHealthResponse"> & {
+  /**
+   * The diagnoses of the 50 most urgent queues, then up to 50 further warnings, and up to 50 queues with dead letters.
+   */
+  findings: QueueFinding[];
+
+  /**
+   * One note of the kind `unknown` for each reason why queues could not be judged, which names the first of them, and
+   * notes of the kind `omitted` that count the findings beyond the limits. Their subject is empty.
+   */
+  notes: Finding[];
+
+  /**
+   * The number of queues, without managed dead-letter queues.
+   */
+  queueCount: number;
+
+  /**
+   * How many of them have a diagnosis, and how many of those diagnoses are neither expected nor a warning.
+   */
+  diagnosedCount: number;
+
+  attentionCount: number;
+
+  /**
+   * The number of queues whose health is unknown.
+   */
+  unknownCount: number;
+
+  /**
+   * The period, at most 15 minutes, for which the failures of all these queues have been counted. A restart shortens
+   * it. It is absent if it is unknown.
+   */
+  countedMs?: bigint | undefined;
+
+  /**
+   * The queues with more than isolated failures, the queues that store dead letters, the oldest backlogs, and the
+   * backlogs without a worker.
+   */
+  failures?: QueueRanking | undefined;
+
+  deadLetters?: QueueRanking | undefined;
+
+  oldest?: QueueRanking | undefined;
+
+  withoutWorkers?: QueueRanking | undefined;
+};
+
+/**
+ * Describes the message kqueuey.v1.GetQueueHealthResponse.
+ * Use `create(GetQueueHealthResponseSchema)` to create a new message.
+ */
+export const GetQueueHealthResponseSchema: GenMessage<GetQueueHealthResponse> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_inspect, 4);
+
+/**
+ * @generated from message kqueuey.v1.QueueFinding
+ */
+export type QueueFinding = Message<"kqueuey.v1.QueueFinding"> & {
+  finding?: Finding | undefined;
+
+  /**
+   * The two parts of `what`, if the finding is the queue's diagnosis: the first reason why its jobs are not running.
+   */
+  cause: string;
+
+  facts: string;
+
+  /**
+   * True if the wait is normal, as under a rate limit, and requires no action.
+   */
+  isExpected: boolean;
+};
+
+/**
+ * Describes the message kqueuey.v1.QueueFinding.
+ * Use `create(QueueFindingSchema)` to create a new message.
+ */
+export const QueueFindingSchema: GenMessage<QueueFinding> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_inspect, 5);
+
+/**
+ * @generated from message kqueuey.v1.QueueRanking
+ */
+export type QueueRanking = Message<"kqueuey.v1.QueueRanking"> & {
+  /**
+   * The first five queues.
+   */
+  queues: QueueStats[];
+
+  /**
+   * The number of all queues that belong in the list.
+   */
+  count: number;
+};
+
+/**
+ * Describes the message kqueuey.v1.QueueRanking.
+ * Use `create(QueueRankingSchema)` to create a new message.
+ */
+export const QueueRankingSchema: GenMessage<QueueRanking> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_inspect, 6);
 
 /**
  * @generated from message kqueuey.v1.GetQueueHistoryRequest
@@ -230,7 +365,7 @@ export type GetQueueHistoryRequest = Message<"kqueuey.v1.GetQueueHistoryRequest"
  * Use `create(GetQueueHistoryRequestSchema)` to create a new message.
  */
 export const GetQueueHistoryRequestSchema: GenMessage<GetQueueHistoryRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 3);
+  messageDesc(file_kqueuey_v1_inspect, 7);
 
 /**
  * @generated from message kqueuey.v1.GetQueueHistoryResponse
@@ -247,7 +382,7 @@ export type GetQueueHistoryResponse = Message<"kqueuey.v1.GetQueueHistoryRespons
  * Use `create(GetQueueHistoryResponseSchema)` to create a new message.
  */
 export const GetQueueHistoryResponseSchema: GenMessage<GetQueueHistoryResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 4);
+  messageDesc(file_kqueuey_v1_inspect, 8);
 
 /**
  * The statistics of a queue at one time. The fields are those of QueueStats, but the rates are averaged since the
@@ -283,7 +418,7 @@ export type QueueSample = Message<"kqueuey.v1.QueueSample"> & {
  * Use `create(QueueSampleSchema)` to create a new message.
  */
 export const QueueSampleSchema: GenMessage<QueueSample> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 5);
+  messageDesc(file_kqueuey_v1_inspect, 9);
 
 /**
  * @generated from message kqueuey.v1.ListMessageGroupsRequest
@@ -302,7 +437,7 @@ export type ListMessageGroupsRequest = Message<"kqueuey.v1.ListMessageGroupsRequ
  * Use `create(ListMessageGroupsRequestSchema)` to create a new message.
  */
 export const ListMessageGroupsRequestSchema: GenMessage<ListMessageGroupsRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 6);
+  messageDesc(file_kqueuey_v1_inspect, 10);
 
 /**
  * @generated from message kqueuey.v1.ListMessageGroupsResponse
@@ -324,7 +459,7 @@ export type ListMessageGroupsResponse = Message<"kqueuey.v1.ListMessageGroupsRes
  * Use `create(ListMessageGroupsResponseSchema)` to create a new message.
  */
 export const ListMessageGroupsResponseSchema: GenMessage<ListMessageGroupsResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 7);
+  messageDesc(file_kqueuey_v1_inspect, 11);
 
 /**
  * @generated from message kqueuey.v1.MessageGroup
@@ -355,7 +490,7 @@ export type MessageGroup = Message<"kqueuey.v1.MessageGroup"> & {
  * Use `create(MessageGroupSchema)` to create a new message.
  */
 export const MessageGroupSchema: GenMessage<MessageGroup> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 8);
+  messageDesc(file_kqueuey_v1_inspect, 12);
 
 /**
  * @generated from message kqueuey.v1.FindMessagesRequest
@@ -398,7 +533,7 @@ export type FindMessagesRequest = Message<"kqueuey.v1.FindMessagesRequest"> & {
  * Use `create(FindMessagesRequestSchema)` to create a new message.
  */
 export const FindMessagesRequestSchema: GenMessage<FindMessagesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 9);
+  messageDesc(file_kqueuey_v1_inspect, 13);
 
 /**
  * @generated from message kqueuey.v1.FindMessagesResponse
@@ -435,7 +570,7 @@ export type FindMessagesResponse = Message<"kqueuey.v1.FindMessagesResponse"> & 
  * Use `create(FindMessagesResponseSchema)` to create a new message.
  */
 export const FindMessagesResponseSchema: GenMessage<FindMessagesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 10);
+  messageDesc(file_kqueuey_v1_inspect, 14);
 
 /**
  * @generated from message kqueuey.v1.FoundMessage
@@ -467,7 +602,7 @@ export type FoundMessage = Message<"kqueuey.v1.FoundMessage"> & {
  * Use `create(FoundMessageSchema)` to create a new message.
  */
 export const FoundMessageSchema: GenMessage<FoundMessage> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 11);
+  messageDesc(file_kqueuey_v1_inspect, 15);
 
 /**
  * @generated from message kqueuey.v1.SearchGap
@@ -492,7 +627,7 @@ export type SearchGap = Message<"kqueuey.v1.SearchGap"> & {
  * Use `create(SearchGapSchema)` to create a new message.
  */
 export const SearchGapSchema: GenMessage<SearchGap> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 12);
+  messageDesc(file_kqueuey_v1_inspect, 16);
 
 /**
  * @generated from message kqueuey.v1.ListWorkersRequest
@@ -506,7 +641,7 @@ export type ListWorkersRequest = Message<"kqueuey.v1.ListWorkersRequest"> & {
  * Use `create(ListWorkersRequestSchema)` to create a new message.
  */
 export const ListWorkersRequestSchema: GenMessage<ListWorkersRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 13);
+  messageDesc(file_kqueuey_v1_inspect, 17);
 
 /**
  * @generated from message kqueuey.v1.ListWorkersResponse
@@ -533,7 +668,7 @@ export type ListWorkersResponse = Message<"kqueuey.v1.ListWorkersResponse"> & {
  * Use `create(ListWorkersResponseSchema)` to create a new message.
  */
 export const ListWorkersResponseSchema: GenMessage<ListWorkersResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 14);
+  messageDesc(file_kqueuey_v1_inspect, 18);
 
 /**
  * @generated from message kqueuey.v1.ListClusterWorkersRequest
@@ -550,7 +685,7 @@ export type ListClusterWorkersRequest = Message<"kqueuey.v1.ListClusterWorkersRe
  * Use `create(ListClusterWorkersRequestSchema)` to create a new message.
  */
 export const ListClusterWorkersRequestSchema: GenMessage<ListClusterWorkersRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 15);
+  messageDesc(file_kqueuey_v1_inspect, 19);
 
 /**
  * @generated from message kqueuey.v1.ListClusterWorkersResponse
@@ -577,7 +712,7 @@ export type ListClusterWorkersResponse = Message<"kqueuey.v1.ListClusterWorkersR
  * Use `create(ListClusterWorkersResponseSchema)` to create a new message.
  */
 export const ListClusterWorkersResponseSchema: GenMessage<ListClusterWorkersResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 16);
+  messageDesc(file_kqueuey_v1_inspect, 20);
 
 /**
  * What the leader has seen of a queue's jobs. "Recent" means the last five to ten minutes.
@@ -625,7 +760,7 @@ export type QueueWork = Message<"kqueuey.v1.QueueWork"> & {
  * Use `create(QueueWorkSchema)` to create a new message.
  */
 export const QueueWorkSchema: GenMessage<QueueWork> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 17);
+  messageDesc(file_kqueuey_v1_inspect, 21);
 
 /**
  * @generated from message kqueuey.v1.HostWork
@@ -667,7 +802,7 @@ export type HostWork = Message<"kqueuey.v1.HostWork"> & {
  * Use `create(HostWorkSchema)` to create a new message.
  */
 export const HostWorkSchema: GenMessage<HostWork> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 18);
+  messageDesc(file_kqueuey_v1_inspect, 22);
 
 /**
  * @generated from message kqueuey.v1.RunningJob
@@ -685,7 +820,7 @@ export type RunningJob = Message<"kqueuey.v1.RunningJob"> & {
  * Use `create(RunningJobSchema)` to create a new message.
  */
 export const RunningJobSchema: GenMessage<RunningJob> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 19);
+  messageDesc(file_kqueuey_v1_inspect, 23);
 
 /**
  * @generated from message kqueuey.v1.QueueWorker
@@ -742,7 +877,7 @@ export type QueueWorker = Message<"kqueuey.v1.QueueWorker"> & {
  * Use `create(QueueWorkerSchema)` to create a new message.
  */
 export const QueueWorkerSchema: GenMessage<QueueWorker> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 20);
+  messageDesc(file_kqueuey_v1_inspect, 24);
 
 /**
  * Inspects queues and messages without side effects: no message is leased and no receive is counted. Any node accepts
@@ -792,6 +927,17 @@ export const InspectService: GenService<{
     methodKind: "server_streaming";
     input: typeof ListQueueStatsRequestSchema;
     output: typeof ListQueueStatsResponseSchema;
+  },
+  /**
+   * Judges the health of all queues that the caller may see, or of one queue. In a cluster with thousands of queues,
+   * the verdict on all of them may be up to 30 seconds old. Errors: QUEUE_NOT_FOUND.
+   *
+   * @generated from rpc kqueuey.v1.InspectService.GetQueueHealth
+   */
+  getQueueHealth: {
+    methodKind: "unary";
+    input: typeof GetQueueHealthRequestSchema;
+    output: typeof GetQueueHealthResponseSchema;
   },
   /**
    * Returns the statistics of the last hour, sampled every 30 seconds. Errors: QUEUE_NOT_FOUND, UNSUPPORTED.

@@ -2,18 +2,17 @@
  * The rules of a queue's diagnosis that find lost work: a retention period deletes jobs, or a full queue refuses them.
  * A loss always needs attention, even if its cause is as deliberate as a pause or a rate limit.
  */
+
+import { formatCount, formatShortDuration } from "@kqueuey/contract";
 import {
   countMessages,
+  type DiagnosedStats,
   describeLoad,
   type Evidence,
-  formatAge,
+  RECENT_MS,
   type Verdict,
 } from "./diagnosis-facts.ts";
-import { formatCount } from "./quantities.ts";
-import type { DiagnosedStats } from "./queue-evidence.ts";
 
-/** A deletion is reported for this time, which is the period of the other recent counts too. */
-const RECENT_MS = 900_000;
 /** Workers keep freeing some room in a queue that refuses sends, so it counts as full from this part of its maximum. */
 const FULL_PART = 0.9;
 
@@ -38,11 +37,11 @@ export function checkLoss(evidence: Evidence, backlog: Verdict): Verdict {
 
 function checkRetention(evidence: Evidence): Verdict {
   if (!hasRecentDeletions(evidence)) return undefined;
-  const { queue, expired = 0, lastExpiredAgoMs = 0 } = evidence;
+  const { queue, expired, lastExpiredAgoMs = 0 } = evidence;
   return {
     kind: "retention",
     cause: "the retention period deletes unfinished jobs",
-    facts: `${formatCount(Number(expired))} deleted, the last ${formatAge(lastExpiredAgoMs)} ago`,
+    facts: `${formatCount(expired)} deleted, the last ${formatShortDuration(lastExpiredAgoMs)} ago`,
     next: `keep the jobs: kqueuey queue set ${queue} --retention off`,
   };
 }
@@ -62,8 +61,8 @@ function checkLength(evidence: Evidence): Verdict {
 /** The audit queue and a dead-letter queue are meant to keep their messages only for their retention period. */
 function hasRecentDeletions({
   lastExpiredAgoMs = Infinity,
-  isAuditQueue = false,
-  isDeadLetterQueue = false,
+  isAuditQueue,
+  isDeadLetterQueue,
 }: DiagnosedStats): boolean {
   return lastExpiredAgoMs < RECENT_MS && !isAuditQueue && !isDeadLetterQueue;
 }

@@ -1,12 +1,15 @@
 /** The types and phrases that the rules of a queue's diagnosis share. */
-import { formatCount, formatNames, formatShortDuration } from "./quantities.ts";
-import type {
-  DiagnosedMessage,
-  DiagnosedStats,
-  DiagnosedWorkers,
-  ObservedHost,
-  ObservedWork,
-} from "./queue-evidence.ts";
+import { formatCount, formatNames, formatShortDuration } from "@kqueuey/contract";
+import type { PeekedMessage, QueueStats } from "../inspect-api.ts";
+import type { HostWork, QueueWork, QueueWorker } from "../worker-api.ts";
+
+/** The statistics of a queue, and what the catalogue and the leaders add to them. */
+export interface DiagnosedStats extends QueueStats {
+  /** Set if the queue stores the dead letters of other queues or of subscriptions. */
+  readonly isDeadLetterQueue?: boolean;
+  /** For how long the queue's newest leader has seen its workers. A node of release 2.0.0 does not report it. */
+  readonly ledMs?: number | undefined;
+}
 
 /** Why a queue's jobs are not running. The texts contain workers' names and errors, which the caller must escape. */
 export interface QueueDiagnosis {
@@ -37,11 +40,10 @@ export interface QueueDiagnosis {
 
 /** Everything that is known about a queue. */
 export type Evidence = DiagnosedStats & {
-  readonly queue: string;
-  readonly work: ObservedWork | undefined;
-  readonly messages: readonly DiagnosedMessage[] | undefined;
+  readonly work: QueueWork | undefined;
+  readonly messages: readonly PeekedMessage[] | undefined;
   /** The workers that hold a job or still poll. */
-  readonly live: DiagnosedWorkers["workers"];
+  readonly live: readonly QueueWorker[];
   readonly running: number;
   /** The available jobs, and those that workers have received but not started. */
   readonly waiting: number;
@@ -52,21 +54,23 @@ export type Verdict = QueueDiagnosis | undefined;
 
 /** A wait is worth reporting from this length. */
 export const LONG_MS = 60_000;
+/** The period that the recent counts cover, and for which a deletion is reported. */
+export const RECENT_MS = 900_000;
 /** While it holds up other jobs, a job appears hung at this multiple of the longest run time. */
 export const HUNG_FACTOR = 3;
 
 /** Describes the attempts that have failed since the last success. */
-export function describeStreak(streak: ObservedHost, hosts: ObservedWork["hosts"]): string {
+export function describeStreak(streak: HostWork, hosts: readonly HostWork[]): string {
   const { consecutiveFailures, lastFailedAgoMs = 0, lastFailure } = streak;
   const error = lastFailure === "" ? "" : `: ${lastFailure}`;
   if (consecutiveFailures === 1)
-    return `the last attempt failed${onHosts(hosts)} ${formatAge(lastFailedAgoMs)} ago${error}`;
-  return `${formatCount(consecutiveFailures)} attempts in a row failed${onHosts(hosts)}, the last ${formatAge(lastFailedAgoMs)} ago${error}`;
+    return `the last attempt failed${onHosts(hosts)} ${formatShortDuration(lastFailedAgoMs)} ago${error}`;
+  return `${formatCount(consecutiveFailures)} attempts in a row failed${onHosts(hosts)}, the last ${formatShortDuration(lastFailedAgoMs)} ago${error}`;
 }
 
 /** Describes the load and the age of the oldest job. */
 export function describeBacklog(evidence: Evidence): string {
-  return `${describeLoad(evidence)}; the oldest job is ${formatAge(evidence.oldestMs)} old`;
+  return `${describeLoad(evidence)}; the oldest job is ${formatShortDuration(evidence.oldestMs)} old`;
 }
 
 /** Counts the running and the waiting jobs. */
@@ -79,11 +83,6 @@ export function describeLoad({ running, waiting, live }: Evidence): string {
 export function onHosts(items: readonly { readonly host?: string | undefined }[]): string {
   const hosts = [...new Set(items.flatMap(({ host }) => host || []))].sort();
   return hosts.length === 0 ? "" : ` on ${formatNames(hosts)}`;
-}
-
-/** Formats a duration of either API. */
-export function formatAge(ms: number | bigint): string {
-  return formatShortDuration(Number(ms));
 }
 
 /** Adds up an optional field of the items. */
@@ -99,7 +98,10 @@ export function countMessages({ available, inFlight, delayed }: DiagnosedStats):
   return available + inFlight + delayed;
 }
 
-/** Returns the name of the queue. */
-export function nameOf(stats: DiagnosedStats): string {
-  return "queue" in stats ? stats.queue : stats.name;
+/**
+ * Counts the delayed messages that have failed before, at least. Unlike the recent failures, this is replicated state,
+ * which survives restarts.
+ */
+export function countRetries({ failedMessages = 0, inFlight, delayed }: DiagnosedStats): number {
+  return Math.max(0, Math.min(delayed, failedMessages - inFlight));
 }

@@ -1,17 +1,17 @@
 /** The rules of a queue's diagnosis that find single jobs in trouble, although the workers may finish all others. */
+
+import { formatCount, formatShortDuration } from "@kqueuey/contract";
+import type { PeekQuery } from "../inspect-api.ts";
 import { diagnoseBacklog } from "./backlog.ts";
 import {
+  type DiagnosedStats,
   describeBacklog,
   describeLoad,
   type Evidence,
-  formatAge,
   HUNG_FACTOR,
   LONG_MS,
-  nameOf,
   type Verdict,
 } from "./diagnosis-facts.ts";
-import { formatCount } from "./quantities.ts";
-import type { DiagnosedMessage, DiagnosedStats, DiagnosedWorkers } from "./queue-evidence.ts";
 
 /** A job that holds up no other job appears hung at this multiple of the longest run time. */
 const LONE_HUNG_FACTOR = 10;
@@ -21,24 +21,17 @@ const ENDLESS_ATTEMPTS_MIN = 10;
 /** The first message of a FIFO group blocks it from this attempt on, or if it waits this long for its next one. */
 const BLOCKER = { attemptsMin: 3, delayMsMin: 10_000 };
 
-/** A request for the oldest messages in one state. */
-export interface DiagnosisPeek {
-  readonly state: "all" | "ready" | "in_flight" | "delayed";
-  readonly limit: number;
-  readonly bodyBytes: 0;
-}
-
-const HELD_MESSAGES: readonly DiagnosisPeek[] = [
-  { state: "in_flight", limit: 100, bodyBytes: 0 },
-  { state: "delayed", limit: 100, bodyBytes: 0 },
+const HELD_MESSAGES: readonly PeekQuery[] = [
+  { state: "in_flight", after: 0, limit: 100, bodyBytes: 0 },
+  { state: "delayed", after: 0, limit: 100, bodyBytes: 0 },
 ];
 
-/** Returns the peeks whose messages the diagnosis needs. Peeks are audited, so most queues need none. */
-export function peeksForDiagnosis(stats: DiagnosedStats): readonly DiagnosisPeek[] {
-  const problem = diagnoseBacklog({ ...stats, queue: nameOf(stats) });
-  if (problem === "unconsumed") return [{ state: "all", limit: 1, bodyBytes: 0 }];
-  if (problem === "blocked") return [...HELD_MESSAGES, { state: "ready", limit: 1, bodyBytes: 0 }];
-  return mayRetryEndlessly(stats) ? HELD_MESSAGES : [];
+/** Returns the peeks whose messages the rules of this file need. Most queues need none. */
+export function peeksForDiagnosis(stats: DiagnosedStats): readonly PeekQuery[] {
+  const problem = diagnoseBacklog(stats);
+  if (problem === "blocked")
+    return [...HELD_MESSAGES, { state: "ready", after: 0, limit: 1, bodyBytes: 0 }];
+  return problem !== "unconsumed" && mayRetryEndlessly(stats) ? HELD_MESSAGES : [];
 }
 
 /** Whether a job may be failing in a queue that has no limit on its attempts. */
@@ -59,16 +52,13 @@ export function isExpiring(stats: DiagnosedStats): boolean {
  * Whether the first message of a FIFO group keeps the others waiting. The statistics of a group that advances look the
  * same, so the result is true for such a group too if the workers or the messages are unknown.
  */
-export function isGroupBlocked(
-  stats: DiagnosedStats,
-  { work }: Pick<DiagnosedWorkers, "work"> = {},
-  messages: readonly DiagnosedMessage[] | undefined,
-): boolean {
-  if (diagnoseBacklog({ ...stats, queue: nameOf(stats) }) !== "blocked") return false;
+function isGroupBlocked(evidence: Evidence): boolean {
+  const { work, messages } = evidence;
+  if (diagnoseBacklog(evidence) !== "blocked") return false;
   if (work === undefined || messages === undefined) return true;
-  if (stats.inFlight === 0 && stats.deletedPerSecond === 0) return true;
-  const runningMs = Number(work.oldestJob?.runningMs ?? 0);
-  if (runningMs >= Math.max(LONG_MS, HUNG_FACTOR * Number(work.longestRunMs ?? 0))) return true;
+  if (evidence.inFlight === 0 && evidence.deletedPerSecond === 0) return true;
+  const runningMs = work.oldestJob?.runningMs ?? 0;
+  if (runningMs >= Math.max(LONG_MS, HUNG_FACTOR * (work.longestRunMs ?? 0))) return true;
   const readySinceMs = messages.find(({ state }) => state === "ready")?.sentAtMs ?? 0;
   return messages.some(({ receiveCount, state, sentAtMs, remainingMs = 0 }) => {
     if (receiveCount >= BLOCKER.attemptsMin) return true;
@@ -84,12 +74,12 @@ export function checkHungJob(evidence: Evidence): Verdict {
   // A new leader has not yet seen how long the queue's jobs can take.
   if (work?.oldestJob === undefined || work.observedMs < LONG_MS) return undefined;
   const { messageId, runningMs } = work.oldestJob;
-  const longestMs = Number(work.longestRunMs ?? Infinity);
+  const longestMs = work.longestRunMs ?? Infinity;
   if (runningMs < Math.max(LONG_MS, LONE_HUNG_FACTOR * longestMs)) return undefined;
   return {
     kind: "hung",
     cause: "a job appears hung",
-    facts: `job ${messageId} has run for ${formatAge(runningMs)}, and finished jobs took at most ${formatAge(Math.max(1, longestMs))}; ${describeLoad(evidence)}`,
+    facts: `job ${messageId} has run for ${formatShortDuration(runningMs)}, and finished jobs took at most ${formatShortDuration(Math.max(1, longestMs))}; ${describeLoad(evidence)}`,
     next: `check what it waits for, restart its worker if it is stuck, and set handlerTimeoutMs: kqueuey message explain ${queue} ${messageId}`,
   };
 }
@@ -97,7 +87,7 @@ export function checkHungJob(evidence: Evidence): Verdict {
 /** Reports a queue in which most jobs reach the end of their time to live. */
 export function checkExpiry(evidence: Evidence): Verdict {
   if (!isExpiring(evidence)) return undefined;
-  const { queue, workers = 0, limitedBy, recentDeliveries = 0 } = evidence;
+  const { queue, workers, limitedBy, recentDeliveries = 0 } = evidence;
   const remedy = limitedBy ? "raise the queue's limits" : "add workers";
   return {
     kind: "expiring",
@@ -122,7 +112,7 @@ export function checkParents({ queue, stalledParents = 0 }: Evidence): Verdict {
 
 /** Reports a blocked FIFO group. */
 export function checkGroups(evidence: Evidence): Verdict {
-  if (!isGroupBlocked(evidence, evidence, evidence.messages)) return undefined;
+  if (!isGroupBlocked(evidence)) return undefined;
   return {
     kind: "blocked",
     cause: "a message group may be blocked",
@@ -137,13 +127,14 @@ export function checkEndlessRetries(evidence: Evidence): Verdict {
   // A job whose current attempt has lasted long has got past its error.
   const recovered = (work?.oldestJob?.runningMs ?? 0) >= LONG_MS ? work?.oldestJob : undefined;
   const job = messages.find(
-    ({ id, receiveCount }) => receiveCount >= ENDLESS_ATTEMPTS_MIN && id !== recovered?.messageId,
+    ({ messageId, receiveCount }) =>
+      receiveCount >= ENDLESS_ATTEMPTS_MIN && messageId !== recovered?.messageId,
   );
   if (job === undefined || !mayRetryEndlessly(evidence)) return undefined;
   return {
     kind: "retrying",
     cause: "a job keeps failing, and the queue has no limit on attempts",
-    facts: `job ${job.id} has had ${formatCount(job.receiveCount)} attempts${job.lastFailure ? `: ${job.lastFailure}` : ""}`,
+    facts: `job ${job.messageId} has had ${formatCount(job.receiveCount)} attempts${job.lastFailure ? `: ${job.lastFailure}` : ""}`,
     next: `fix the error, and let such jobs become dead letters: kqueuey queue set ${queue} --attempts 25`,
   };
 }

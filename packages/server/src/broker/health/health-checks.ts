@@ -1,0 +1,184 @@
+/**
+ * Judges the health of queues, for `kqueuey doctor`, the console and the alerts alike. A check reads the statistics of
+ * every queue, and then the workers and some messages of the queues that the statistics make suspect.
+ *
+ * A check runs only when a caller asks for it. It does not depend on the caller, so concurrent callers share one, and
+ * `reportHealth` then removes what each of them may not see. The result of an expensive check is reused for a time that
+ * grows with its cost, which bounds the load that any number of open consoles can cause.
+ */
+import { AUDIT_SENDER, ownerOfManagedQueue } from "@kqueuey/contract";
+import { METADATA_GROUP } from "@kqueuey/replica";
+import { forEachInBatches } from "../batches.ts";
+import type { CallContext } from "../call-context.ts";
+import { withDeadline } from "../calls/deadline.ts";
+import type { QueueCalls } from "../calls/queue-calls.ts";
+import type { HealthApi, QueueAccess, QueueHealth, QueueHealthQuery } from "../health-api.ts";
+import type { Inspector } from "../inspect/inspector.ts";
+import { listWorkers } from "../inspect/queue-workers.ts";
+import type { PeekedMessage } from "../inspect-api.ts";
+import { sourceQueuesOf } from "../queues/dead-letter-sources.ts";
+import { diagnoseBacklog } from "./backlog.ts";
+import { countMessages, type DiagnosedStats } from "./diagnosis-facts.ts";
+import { type HealthCheck, type JudgedQueue, reportHealth } from "./health-report.ts";
+import { peeksForDiagnosis } from "./job-diagnosis.ts";
+import { diagnoseQueue, needsWorkerList, urgencyOf } from "./queue-diagnosis.ts";
+
+/** A result is reused for this time for each full thousand queues, and for each full hundred examined queues. */
+const REUSE_STEP_MS = 500;
+const REUSE_MS_MAX = 25_000;
+/** The time for examining the suspects. The health of those that remain is unknown. */
+const EXAMINATION_MS_MAX = 3_000;
+const CONCURRENT_EXAMINATIONS_MAX = 16;
+/** The number of unconsumed queues whose first message is read. The catalogue classifies the others. */
+const CLASSIFIED_QUEUES_MAX = 100;
+const FIRST_MESSAGE = { state: "all", after: 0, limit: 1, bodyBytes: 0 } as const;
+
+/** A queue whose verdict the examination may still change. */
+type Draft = { -readonly [Key in keyof JudgedQueue]: JudgedQueue[Key] };
+
+/** Serves `getQueueHealth`. */
+export class HealthChecks implements HealthApi {
+  readonly #calls: QueueCalls;
+  readonly #inspector: Pick<Inspector, "surveyQueues" | "peekMessages">;
+  /** The check of all queues that is running, or whose result may be reused. */
+  #shared: Promise<HealthCheck> | undefined;
+
+  constructor(calls: QueueCalls, inspector: Pick<Inspector, "surveyQueues" | "peekMessages">) {
+    this.#calls = calls;
+    this.#inspector = inspector;
+  }
+
+  async getQueueHealth(
+    context: CallContext,
+    query: QueueHealthQuery,
+    access?: QueueAccess,
+  ): Promise<QueueHealth> {
+    const check = query.queue === "" ? this.#checkAll() : this.#checkOne(context, query.queue);
+    return reportHealth(this.#calls.host, await check, query, access);
+  }
+
+  #checkAll(): Promise<HealthCheck> {
+    if (this.#shared !== undefined) return this.#shared;
+    const forget = (): void => {
+      this.#shared = undefined;
+    };
+    this.#shared = this.#check([]);
+    this.#shared.then(({ queues, examinedCount }) => {
+      const steps = Math.floor(queues.length / 1_000) + Math.floor(examinedCount / 100);
+      if (steps === 0) forget();
+      else this.#calls.host.after(Math.min(REUSE_MS_MAX, steps * REUSE_STEP_MS), forget);
+    }, forget);
+    return this.#shared;
+  }
+
+  async #checkOne(context: CallContext, queue: string): Promise<HealthCheck> {
+    const { directory } = this.#calls;
+    const location = await directory.findAtLeader(queue, context.signal);
+    const target = directory.localAttributes(location)?.deadLetter;
+    const store = target && directory.nameOf(target.queueId);
+    // The rules count the dead letters among the jobs that have failed.
+    return this.#check(store === undefined ? [queue] : [queue, store]);
+  }
+
+  /** Checks the first of `names`, or all queues if it is empty. */
+  async #check(names: readonly string[]): Promise<HealthCheck> {
+    const { host, engine } = this.#calls;
+    const [only] = names;
+    const isWanted = (queue: string): boolean => only === undefined || queue === only;
+    const survey = await this.#inspector.surveyQueues(names);
+    const catalogue = engine.replica(METADATA_GROUP)?.machine;
+    const sourcesByStore = new Map<string, string[]>();
+    if (only !== undefined && catalogue !== undefined)
+      sourcesByStore.set(only, [...sourceQueuesOf(catalogue, only)]);
+    await forEachInBatches(host, only === undefined ? survey.queues : [], ({ stats }) => {
+      const { queue, deadLetterQueue: store = queue } = stats;
+      if (store === queue || ownerOfManagedQueue(store) !== undefined) return;
+      if (!sourcesByStore.has(store)) sourcesByStore.set(store, []);
+      sourcesByStore.get(store)?.push(queue);
+    });
+    const queues: Draft[] = [];
+    await forEachInBatches(host, survey.queues, ({ stats: surveyed, ledMs, countedMs }) => {
+      const { queue } = surveyed;
+      if (!isWanted(queue)) return;
+      const sources = sourcesByStore.get(queue) ?? [];
+      const isDeadLetterQueue =
+        ownerOfManagedQueue(queue) !== undefined ||
+        sources.length > 0 ||
+        catalogue?.subscriptions.ofDeadLetterQueue(queue).some((each) => each.isDeadLetterTrusted);
+      const stats = { ledMs, isDeadLetterQueue: isDeadLetterQueue === true, ...surveyed };
+      const isExamined = !needsWorkerList(stats);
+      queues.push({ stats, countedMs, sources, diagnoses: diagnoseQueue(stats), isExamined });
+    });
+    const examinedCount = await this.#examineSuspects(queues);
+    return { queues, unavailable: survey.unavailable.filter(isWanted), examinedCount };
+  }
+
+  /** Examines the most urgent queues first, and returns how many it has begun to examine. */
+  async #examineSuspects(queues: readonly Draft[]): Promise<number> {
+    const unconsumed = queues
+      .filter(({ stats }) => isUnconsumed(stats))
+      .sort((a, b) => likelihoodOfDeadLetters(b.stats) - likelihoodOfDeadLetters(a.stats));
+    const classified = new Set(unconsumed.slice(0, CLASSIFIED_QUEUES_MAX));
+    const suspects = queues
+      .filter((queue) => !queue.isExamined || classified.has(queue))
+      .sort((a, b) => urgencyOf(b.stats) - urgencyOf(a.stats));
+    const { host } = this.#calls;
+    const endMs = host.monotonicMs() + EXAMINATION_MS_MAX;
+    const remaining = suspects.values();
+    let count = 0;
+    const examineRemaining = async (): Promise<void> => {
+      for (const queue of remaining) {
+        const leftMs = endMs - host.monotonicMs();
+        if (leftMs <= 0) return;
+        count += 1;
+        await withDeadline(host, leftMs, (signal) =>
+          this.#examine({ principal: "", signal }, queue, classified.has(queue)),
+        );
+      }
+    };
+    await Promise.all(Array.from({ length: CONCURRENT_EXAMINATIONS_MAX }, examineRemaining));
+    return count;
+  }
+
+  async #examine(context: CallContext, draft: Draft, readsFirstMessage: boolean): Promise<void> {
+    const { queue } = draft.stats;
+    const peeks = readsFirstMessage ? [FIRST_MESSAGE] : peeksForDiagnosis(draft.stats);
+    const [list, ...pages] = await Promise.all([
+      draft.isExamined ? undefined : listWorkers(this.#calls, context, queue),
+      ...peeks.map((peek) => this.#inspector.peekMessages(context, queue, peek)),
+    ]);
+    const messages = pages.flatMap((page) => page.messages);
+    const first = readsFirstMessage ? messages[0] : undefined;
+    if (first !== undefined) {
+      draft.stats = { ...draft.stats, ...classify(first) };
+      draft.firstSource = first.deadLetterSource;
+    }
+    draft.diagnoses = diagnoseQueue(draft.stats, list, messages);
+    draft.isExamined = true;
+  }
+}
+
+function isUnconsumed(stats: DiagnosedStats): boolean {
+  return diagnoseBacklog(stats) === "unconsumed" && ownerOfManagedQueue(stats.queue) === undefined;
+}
+
+/** Orders the queues that the catalogue names first, then those with failed messages, and then the largest. */
+function likelihoodOfDeadLetters(stats: DiagnosedStats): number {
+  const rank = stats.isDeadLetterQueue ? 2 : Math.sign(stats.failedMessages ?? 0);
+  return rank * 2 ** 32 + countMessages(stats);
+}
+
+/** Dead letters outlive their source, and only a node that has the setting knows the audit queue by its name. */
+function classify(
+  first: PeekedMessage,
+): Pick<DiagnosedStats, "isDeadLetterQueue" | "isAuditQueue"> {
+  const { deadLetterSource, sender, attributes } = first;
+  // A stored dead letter from release 0.1.0 is a copy that a worker sent, and has this attribute.
+  const isCopy = attributes.some(({ name }) => name === "DeadLetterSource");
+  // The cluster also sends the messages of the schedules that a node has declared, but those have attributes.
+  const isAuditRecord = sender === AUDIT_SENDER && attributes.length === 0;
+  return {
+    isDeadLetterQueue: deadLetterSource !== undefined || isCopy,
+    ...(isAuditRecord && { isAuditQueue: true }),
+  };
+}
