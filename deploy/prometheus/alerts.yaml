@@ -153,45 +153,27 @@ groups:
         annotations:
           summary: "The oldest message in queue {{ $labels.queue }} is {{ $value | humanizeDuration }} old."
           description: The queue has too few workers, or a rate or concurrency limit. Raise the threshold for queues in which a backlog is expected.
-      # The next two alerts judge a queue as a whole. The two-minute windows bridge the gap that a failover leaves.
+      # The alerts on kqueuey_queue_finding follow the verdict of `kqueuey doctor`. Their two-minute windows bridge the
+      # gap that a failover leaves.
       - alert: KQueueyQueueFailing
-        # Every replica counts failures, whereas only the leader counts run times. The second case covers rare jobs.
-        expr: |
-          (
-            sum by (job, cluster, namespace, service, queue) (max by (job, cluster, namespace, service, queue, partition) (increase(kqueuey_queue_failures_total[5m]))) >= 5
-              > sum by (job, cluster, namespace, service, queue) (increase(kqueuey_queue_run_seconds_count[5m]))
-            or
-            sum by (job, cluster, namespace, service, queue) (max by (job, cluster, namespace, service, queue, partition) (increase(kqueuey_queue_failures_total[1h]))) >= 5
-              and sum by (job, cluster, namespace, service, queue) (increase(kqueuey_queue_run_seconds_count[1h])) == 0
-          )
-          and on (job, cluster, namespace, service, queue) last_over_time(kqueuey_queue_workers[2m])
-          unless on (job, cluster, namespace, service, queue) last_over_time(kqueuey_queue_paused[2m])
+        expr: group by (job, cluster, namespace, service, queue) (last_over_time(kqueuey_queue_finding{finding="failing"}[2m]))
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "Most attempts in queue {{ $labels.queue }} fail."
           description: "`kqueuey queue show {{ $labels.queue }}` shows the cause, and `kqueuey workers` the failures of each worker."
       - alert: KQueueyQueueStalled
-        # A running job may take three times as long as the longest known one. If none is known, it may take an hour,
-        # or any time while no other job waits. A dead-letter queue needs no worker.
+        # It stays silent while other jobs finish. A leader forgets the run times at a failover, but Prometheus does not:
+        # a running job may take three times as long as the longest known one. If none is known, it may take an hour.
         expr: |
-          group by (job, cluster, namespace, service, queue) (
-            max_over_time(kqueuey_queue_runnable_jobs[2m]) > 0
-            and ignoring (state) last_over_time(kqueuey_queue_workers[2m])
-          )
+          group by (job, cluster, namespace, service, queue) (last_over_time(kqueuey_queue_finding{finding=~"no_worker|stalled|hung|crashing|slot_held"}[2m]))
           unless on (job, cluster, namespace, service, queue) increase(kqueuey_queue_run_seconds_count[5m]) > 0
           unless (
             max by (job, cluster, namespace, service, queue) (kqueuey_queue_running_oldest_seconds) > 0 < (
               3 * max by (job, cluster, namespace, service, queue) (max_over_time(kqueuey_queue_longest_run_seconds[1d])) > 0
-              or 3600 * group by (job, cluster, namespace, service, queue) (kqueuey_queue_runnable_jobs{state="startable"} > 0)
-              or Inf * group by (job, cluster, namespace, service, queue) (kqueuey_queue_workers)
+              or 3600 * group by (job, cluster, namespace, service, queue) (kqueuey_queue_running_oldest_seconds)
             )
           )
-          unless on (job, cluster, namespace, service, queue) (
-            kqueuey_queue_dead_letters unless on (job, cluster, namespace, service, queue) kqueuey_queue_workers > 0
-          )
-          unless on (job, cluster, namespace, service, queue) kqueuey_queue_workers{queue=~".+[.]dead.*"} == 0
-          unless on (job, cluster, namespace, service, queue) kqueuey_queue_paused
           unless on (job, cluster, namespace, service, queue) ALERTS{alertname="KQueueyQueueFailing"}
         for: 10m
         labels: { severity: warning }
@@ -206,11 +188,11 @@ groups:
           summary: "Queue {{ $labels.queue }} has been paused for an hour, so its workers receive no messages."
           description: "Run `kqueuey queue resume` to resume delivery."
       - alert: KQueueyDeadLetters
-        expr: sum by (job, cluster, namespace, service, queue) (max by (job, cluster, namespace, service, queue, partition) (kqueuey_queue_dead_letters)) > 0
+        expr: group by (job, cluster, namespace, service, queue) (last_over_time(kqueuey_queue_finding{finding="dead_letters"}[2m]))
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: 'Queue {{ reReplaceAll "[.]dead" "" $labels.queue }} has {{ $value }} dead letters.'
+          summary: 'Queue {{ reReplaceAll "[.]dead" "" $labels.queue }} has dead letters.'
           description: 'Inspect them with `kqueuey dlq list {{ reReplaceAll "[.]dead" "" $labels.queue }}`, fix the cause, and then run `kqueuey dlq redrive`.'
       - alert: KQueueyDeadLettersPileUp
         expr: max by (job, cluster, namespace, service) (kqueuey_dead_letter_memory_bytes / kqueuey_job_memory_limit_bytes) > 0.25
@@ -220,12 +202,12 @@ groups:
           summary: "Dead letters take {{ $value | humanizePercentage }} of a node's memory budget."
           description: "From 80 %, their sources refuse sends. Redrive or purge them, or let them expire with `kqueuey queue set QUEUE.dead --retention 14d`."
       - alert: KQueueyParentsStalled
-        expr: sum by (job, cluster, namespace, service, queue) (max by (job, cluster, namespace, service, queue, partition) (kqueuey_queue_stalled_parents)) > 0
+        expr: group by (job, cluster, namespace, service, queue) (last_over_time(kqueuey_queue_finding{finding="stalled_parents"}[2m]))
         # A dead child raises KQueueyDeadLetters first, and its redrive also ends the parent's wait.
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: "Queue {{ $labels.queue }} has {{ $value }} parents that wait only for failed children, or have made no progress for a day."
+          summary: "Queue {{ $labels.queue }} has parents that wait only for failed children, or have made no progress for a day."
           description: "Find them with `kqueuey message peek {{ $labels.queue }} --state delayed`. Redrive their dead children, repeat a fan-out that is less than 24 hours old, or release or cancel the parents."
       - alert: KQueueyMessagesInTransit
         expr: max by (job, cluster, namespace, service, queue) (kqueuey_queue_in_transit_oldest_seconds) > 60

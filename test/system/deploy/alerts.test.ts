@@ -26,7 +26,13 @@ const GROUP = {
   'kqueuey_group_replicas_ready group="1"': "3x30",
   'kqueuey_group_moving group="1"': "0x30",
 };
+const DEAD_LETTERS = finding("dead_letters");
 const AVAILABLE = 'kqueuey_queue_messages queue="q",state="available"';
+
+/** Returns the series of a finding about a queue. */
+function finding(kind: string, values = "1x30", queue = "q"): Metrics {
+  return { [`kqueuey_queue_finding queue="${queue}",finding="${kind}"`]: values };
+}
 
 /** Returns the series of a cluster whose targets have the label `label` with the value `id`. */
 function cluster(label: string, id: string, nodes: readonly Metrics[]): Series[] {
@@ -61,15 +67,11 @@ const SITUATIONS: readonly (readonly [string, readonly Metrics[], readonly strin
   ],
   ["an old backlog", [{ ...LEADER, ...OLD_MESSAGE, [AVAILABLE]: "1x30" }], ["KQueueyMessagesWait"]],
   ["an old message that is in flight", [{ ...LEADER, ...OLD_MESSAGE, [AVAILABLE]: "0x30" }], []],
-  [
-    "a dead letter",
-    [{ ...LEADER, 'kqueuey_queue_dead_letters queue="q"': "1x30" }],
-    ["KQueueyDeadLetters"],
-  ],
+  ["a dead letter", [{ ...LEADER, ...DEAD_LETTERS }], ["KQueueyDeadLetters"]],
   [
     "few dead letters that take a third of a follower's memory budget",
     [
-      { ...LEADER, 'kqueuey_queue_dead_letters queue="q"': "100x30" },
+      { ...LEADER, ...DEAD_LETTERS },
       {
         ...FOLLOWER,
         kqueuey_dead_letter_memory_bytes: "700000x30",
@@ -80,7 +82,7 @@ const SITUATIONS: readonly (readonly [string, readonly Metrics[], readonly strin
   ],
   [
     "many dead letters that take a fifth of each node's memory budget",
-    [{ ...LEADER, 'kqueuey_queue_dead_letters queue="q"': "1000x30" }, FOLLOWER].map((node) => ({
+    [{ ...LEADER, ...DEAD_LETTERS }, FOLLOWER].map((node) => ({
       ...node,
       kqueuey_dead_letter_memory_bytes: "420000x30",
       kqueuey_job_memory_limit_bytes: "2100000x30",
@@ -92,8 +94,8 @@ const SITUATIONS: readonly (readonly [string, readonly Metrics[], readonly strin
     [
       {
         ...LEADER,
-        'kqueuey_queue_stalled_parents queue="q"': "1x30",
-        'kqueuey_queue_dead_letters queue="children"': "1x30",
+        ...finding("stalled_parents"),
+        ...finding("dead_letters", "1x30", "children"),
       },
     ],
     ["KQueueyDeadLetters"],
@@ -196,20 +198,16 @@ test.for(SITUATIONS)(
 );
 
 test("a parent that stays stalled for an hour raises its alert", async ({ skip }) => {
-  const input = cluster("cluster", "a", [{ 'kqueuey_queue_stalled_parents queue="q"': "1x70" }]);
+  const input = cluster("cluster", "a", [finding("stalled_parents", "1x70")]);
   const firing = 'count(ALERTS{alertname="KQueueyParentsStalled",alertstate="firing"})';
   const expected = { ...expectation(firing, ["{}"]), eval_time: "65m" };
   await evaluate([{ input_series: input, promql_expr_test: [expected] }], skip);
 });
 
 const WORK_SERIES = {
-  failed: "failures_total",
   finished: "run_seconds_count",
-  startable: 'runnable_jobs state="startable"',
-  running: 'runnable_jobs state="running"',
   oldest: "running_oldest_seconds",
   longest: "longest_run_seconds",
-  workers: "workers",
 } as const;
 
 /** The value of a series, as a constant or by minute. */
@@ -241,67 +239,41 @@ const failover = (before: Work, after: Work, minute: number): Metrics[] => [
 ];
 const partitions = (...all: Work[]): Metrics[] =>
   all.map((work, at) => leading(work, { partition: `1-${at}` }));
-const BUSY = { workers: 1, startable: 50, running: 3, oldest: 1, longest: 2, finished: rising(60) };
-const FAILING = { ...BUSY, finished: 0, failed: rising(20) };
+const BUSY = { oldest: 1, longest: 2, finished: rising(60) };
 const HUNG = { ...BUSY, finished: 9, oldest: rising(60) };
 const LONG = { ...HUNG, oldest: rising(60, 7_200), longest: 10_000 };
-const PAUSED = { 'kqueuey_queue_paused queue="q"': "1x30" };
-const DEAD_LETTERS = { 'kqueuey_queue_dead_letters queue="q"': "5x30" };
+const STALLED = finding("stalled");
 
+// The server's own tests decide which situation has which finding.
 test.for<readonly [string, "Failing" | "Stalled" | "none", readonly Metrics[]]>([
   ["an idle queue", "none", [leading({})]],
-  ["a few failures", "none", [leading({ ...BUSY, failed: rising(10) })]],
+  ["a queue of unknown health", "none", [finding("unknown")]],
+  ["a short burst of failures", "none", [finding("failing", "_x18 1x12")]],
+  ["jobs that fail", "Failing", [finding("failing"), leading(BUSY)]],
+  ["jobs that fail and stall", "Failing", [finding("failing"), STALLED]],
   [
-    "a short burst of failures",
-    "none",
-    [leading({ ...BUSY, failed: (at) => (at < 18 ? 0 : 900) })],
-  ],
-  ["jobs that all fail", "Failing", [leading(FAILING)]],
-  ["jobs that mostly fail", "Failing", [leading({ ...FAILING, finished: rising(5) })]],
-  ["rare jobs that all fail", "Failing", [leading({ failed: rising(0.5) })]],
-  ["failures across a failover", "Failing", failover(FAILING, FAILING, 20)],
-  ["old failures that a new leader reports", "none", failover({}, { failed: 900 }, 10)],
-  ["failures in a queue that has just got its series", "Failing", [leading(FAILING, { from: 13 })]],
-  ["failures in a queue that was deleted", "none", [leading(FAILING, { to: 20 })]],
-  [
-    "failures that two replicas report",
-    "none",
-    [leading({ ...BUSY, failed: rising(40) }), leading({ failed: rising(40) })],
-  ],
-  ["a poison message in one partition", "none", partitions(FAILING, BUSY)],
-  [
-    "failures spread over partitions",
+    "failures across a failover",
     "Failing",
-    partitions({ failed: rising(0.2) }, { failed: rising(0.2) }),
+    [finding("failing", "1x19 stale"), finding("failing", "_x21 1x9")],
   ],
-  ["a failing queue that was paused", "none", [{ ...leading(FAILING), ...PAUSED }]],
-  ["a queue without a worker", "Stalled", [leading({ startable: 1 })]],
-  ["a job that has just arrived", "none", [leading({ startable: (at) => Number(at > 20) })]],
-  ["hung handlers", "Stalled", [leading(HUNG)]],
+  ["failures that have ended", "none", [finding("failing", "1x20 stale")]],
+  ["a queue without a worker", "Stalled", [finding("no_worker"), leading({})]],
+  ["a queue without a worker and without other series", "Stalled", [finding("no_worker")]],
+  ["a job that has just arrived", "none", [finding("no_worker", "_x21 1x9")]],
+  ["hung handlers", "Stalled", [STALLED, leading(HUNG)]],
   [
     "hung handlers across a failover",
     "Stalled",
-    failover(HUNG, { ...HUNG, finished: 0, longest: 0 }, 20),
+    [STALLED, ...failover(HUNG, { ...HUNG, finished: 0, longest: 0 }, 20)],
   ],
-  ["hung handlers beside an empty partition", "Stalled", partitions(HUNG, {})],
-  ["a slow partition of a working queue", "none", partitions(HUNG, BUSY)],
-  ["long jobs", "none", [leading(LONG)]],
-  ["long jobs across a failover", "none", failover(LONG, { ...LONG, longest: 0 }, 5)],
-  ["jobs that wait for long jobs in another partition", "none", partitions(LONG, { startable: 5 })],
-  ["the first long job of a queue", "none", [leading({ ...LONG, longest: 0, startable: 0 })]],
-  ["first jobs that block others for hours", "Stalled", [leading({ ...LONG, longest: 0 })]],
-  ["a paused queue", "none", [{ ...leading(HUNG), ...PAUSED }]],
-  ["a dead-letter queue", "none", [{ ...leading({ startable: 5 }), ...DEAD_LETTERS }]],
-  ["hung handlers of a dead-letter queue", "Stalled", [{ ...leading(HUNG), ...DEAD_LETTERS }]],
+  ["hung handlers beside an empty partition", "Stalled", [STALLED, ...partitions(HUNG, {})]],
+  ["a hung job in a working queue", "none", [finding("hung"), ...partitions(HUNG, BUSY)]],
+  ["long jobs across a failover", "none", [STALLED, ...failover(LONG, { ...LONG, longest: 0 }, 5)]],
+  ["the first long jobs of a queue", "none", [STALLED, leading({ oldest: rising(60) })]],
   [
-    "a node of release 1.1",
-    "none",
-    [
-      {
-        'kqueuey_queue_runnable_jobs queue="q",state="startable"': "5x30",
-        'kqueuey_queue_failures_total queue="q"': "0+9x30",
-      },
-    ],
+    "first jobs that block others for hours",
+    "Stalled",
+    [STALLED, leading({ ...LONG, longest: 0 })],
   ],
 ])("the queue alert for %s is: %s", async ([, alert, nodes], { skip }) => {
   const input = [...cluster("cluster", "a", nodes), ...cluster("cluster", "b", [leading(BUSY)])];
@@ -320,7 +292,6 @@ test("the scaler, the dashboard and the alerts add up partitions, and count one 
     [`kqueuey_queue_runnable_jobs queue="orders",state="startable",partition="${name}",namespace="prod"`]: `${messages - 1}x30`,
     [`kqueuey_queue_runnable_jobs queue="orders",state="running",partition="${name}",namespace="prod"`]:
       "1x30",
-    [`kqueuey_queue_dead_letters queue="orders",partition="${name}"`]: `${messages}x30`,
     [`kqueuey_queue_paused queue="orders",partition="${name}"`]: "1x30",
   });
   const nodes = [
@@ -333,7 +304,6 @@ test("the scaler, the dashboard and the alerts add up partitions, and count one 
     queryIn("keda/workers.yaml", /query: (.*)/),
     queryIn("grafana/kqueuey.json", /"expr": "(.*\(kqueuey_queue_messages\b.*)"/),
     queryIn("grafana/kqueuey.json", /"expr": "(.*\(kqueuey_queue_runnable_jobs\b.*)"/),
-    queryIn("prometheus/alerts.yaml", /expr: (.*kqueuey_queue_dead_letters.*)/),
   ].map((query) => expectation(`sum(${query}) == bool 7`, ["{}"]));
   const paused = expectation('count(ALERTS{alertname="KQueueyQueuePaused"}) == bool 1', ["{}"]);
   const input = cluster("service", await scrapedService(skip), nodes);
@@ -353,6 +323,7 @@ test("the dashboard and the alerts show dead letters under their queue, and not 
     'kqueuey_queue_messages queue="q.dead.fifo",state="available"': "4x30",
     'kqueuey_queue_oldest_seconds queue="q.dead.fifo"': "4000x30",
     'kqueuey_queue_dead_letters queue="q.dead.fifo"': "4x30",
+    ...finding("dead_letters", "1x30", "q.dead.fifo"),
   };
   const dashboard = readFileSync(join(DEPLOY, "grafana/kqueuey.json"), "utf8");
   const queryOf = (metric: string) =>

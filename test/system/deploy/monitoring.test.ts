@@ -57,6 +57,7 @@ test("the current and the earlier monitoring files count each message once and d
     "one leader per group",
     (series) =>
       matching(series, /^kqueuey_queue_sent_total/).length === QUEUE_COUNT &&
+      matching(series, /^kqueuey_queue_finding.*"no_worker"/).length === QUEUES.length &&
       matching(series, /^kqueuey_group_replicas_ready/, "3").length === 5 &&
       matching(series, /^kqueuey_group_has_leader/, "1").length === 5 &&
       matching(series, /^kqueuey_ready/, "1").length === 5 &&

@@ -183,6 +183,7 @@ export class ClientPort {
         nodeClock.monotonicMs(),
       ),
       calls: this.#backend.services.calls,
+      queueHealth: this.#backend.internalBroker,
       peers: engine.members.map(({ id }) => id).filter((id) => id !== nodeId),
       monotonicMs: () => nodeClock.monotonicMs(),
       conditions: () => health.conditions(),

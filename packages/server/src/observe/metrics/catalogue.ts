@@ -154,6 +154,11 @@ export const METRICS = {
     help: "Number of schedules, occupied slots and stored results in the queue; absent if 0 (reported by the queue's leader only).",
     labels: ["queue", "partition", "kind"],
   },
+  kqueuey_queue_finding: {
+    type: "gauge",
+    help: "1 while the given finding applies to the queue, such as failing, no_worker, stalled, full or dead_letters, or unknown if the queue could not be judged; absent otherwise (reported by the cluster leader only).",
+    labels: ["queue", "finding"],
+  },
   kqueuey_queue_stalled_parents: {
     type: "gauge",
     help: "Number of parents that wait only for failed children, or have not changed for a day; absent if 0 (reported by the queue's leader only).",

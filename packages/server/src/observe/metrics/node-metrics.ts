@@ -2,6 +2,7 @@
 import { isMoving } from "@kqueuey/contract";
 import type { NodeEngine, Replica } from "@kqueuey/replica";
 import { METADATA_GROUP, REPLICA_BEHIND, UNREADY } from "@kqueuey/replica";
+import type { HealthApi } from "../../broker/health-api.ts";
 import { lastBackup } from "../../broker/settings/last-backup.ts";
 import { clusterHealth, knowledgeOf } from "../../broker/status/group-health.ts";
 import { CONDITION_NAMES, LOG_BLOCKED } from "../conditions.ts";
@@ -10,6 +11,7 @@ import { type FactSources, type NodeFacts, readNodeFacts } from "../findings/nod
 import type { CallMetrics } from "./call-metrics.ts";
 import { Exposition } from "./exposition.ts";
 import type { Histogram } from "./histogram.ts";
+import { addQueueFindings } from "./queue-findings.ts";
 import { addLedQueueMetrics } from "./queue-metrics.ts";
 import { addTopicMetrics } from "./topic-metrics.ts";
 
@@ -25,6 +27,8 @@ export interface EdgeUsage {
 /** The components from which the metrics are read. */
 export interface MetricSources extends FactSources {
   readonly calls: CallMetrics;
+  /** Judges the queues. Without it, a scrape has no findings about them. */
+  readonly queueHealth?: HealthApi;
   readonly version: string;
   /** The latencies of write-ahead log syncs. */
   readonly syncTimes: Histogram;
@@ -74,6 +78,8 @@ export async function renderNodeMetrics(
   }
   const selection = { queuesMax, names: new Set(names) };
   await addLedQueueMetrics(exposition, sources, selection);
+  if (sources.queueHealth !== undefined && sources.engine.replica(METADATA_GROUP)?.isLeader)
+    await addQueueFindings(exposition, sources.queueHealth, selection);
   await addTopicMetrics(exposition, sources, selection);
   exposition.add("kqueuey_log_syncs_total", sources.engine.log.syncs);
   exposition.addHistogram("kqueuey_log_sync_seconds", sources.syncTimes);
