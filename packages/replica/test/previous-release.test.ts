@@ -1,6 +1,6 @@
 /**
  * Tests that this version and the previous release understand each other's forwarded requests and replies. Each line of
- * the recording has a type, a kind, the bytes that the release encodes, and as JSON the value that it decodes from them.
+ * the recording has a type, a kind, the bytes that the release encodes, and the value that it decodes, as JSON.
  */
 import { readFileSync } from "node:fs";
 import { ByteReader, toHex } from "@kqueuey/base";
