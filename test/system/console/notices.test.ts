@@ -204,5 +204,5 @@ async function sqs(action: string, request: object): Promise<unknown> {
     body: JSON.stringify(request),
   });
   expect(response.status).toBe(200);
-  return await response.json();
+  return JSON.parse((await response.text()) || "{}");
 }
