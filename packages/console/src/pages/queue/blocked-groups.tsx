@@ -39,7 +39,7 @@ function Blockers({ queue }: { readonly queue: string }): ReactNode {
       </ul>
       <p className="quiet panel__foot">
         {blockers.length === 0
-          ? "No group waits for a message that is in flight or due for a retry."
+          ? `No message is in flight, and none of the oldest ${MESSAGES_PER_STATE} delayed messages is due for a retry.`
           : `A group waits while its first message is in flight or delayed. Up to ${GROUPS_SHOWN} groups are listed, starting with the oldest message.`}
       </p>
     </>
