@@ -387,7 +387,7 @@ export const METRICS = {
   },
   kqueuey_topic_last_drop_timestamp_seconds: {
     type: "gauge",
-    help: "When the topic last dropped a copy, in Unix time; absent if it has dropped none (also reported after its deletion).",
+    help: "When the topic last dropped a copy other than by a discard, in Unix time; absent if it has dropped none (also reported after its deletion).",
     labels: ["topic"],
   },
   kqueuey_subscription_copies_total: {
