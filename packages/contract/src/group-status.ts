@@ -167,6 +167,17 @@ export function describeTolerance(failures: number): string {
   return `tolerates ${failures} node ${failures === 1 ? "failure" : "failures"}`;
 }
 
+/** Explains why a cluster of two nodes tolerates no failure, however healthy it is. Returns undefined for other sizes. */
+export function explainTwoNodes({
+  nodes,
+}: {
+  readonly nodes: readonly { readonly role: string }[];
+}): string | undefined {
+  // A learner is still joining, so the quorum does not need it yet.
+  if (nodes.length !== 2 || nodes.some(({ role }) => role === "learner")) return undefined;
+  return "a cluster of two nodes needs both for its quorum: add a third node with kqueuey cluster invite";
+}
+
 /** Lists ids after their noun, as in "node 2" and "groups 1, 4". */
 export function listOf(noun: "node" | "group", ids: readonly number[]): string {
   return `${noun}${ids.length === 1 ? "" : "s"} ${ids.join(", ")}`;

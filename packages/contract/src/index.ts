@@ -107,6 +107,7 @@ export {
   dataGroupsOf,
   describeGroup,
   describeTolerance,
+  explainTwoNodes,
   groupProblems,
   hasLostAllQueues,
   isMoving,

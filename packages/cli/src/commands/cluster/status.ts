@@ -1,6 +1,6 @@
 /** `kqueuey cluster status`: shows the leader and each node's health. */
 import type { ClusterStatus } from "@kqueuey/client";
-import { describeTolerance, showsGroups } from "@kqueuey/contract";
+import { describeTolerance, explainTwoNodes, showsGroups } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { adminFor } from "../../cluster/admin-command.ts";
 import {
@@ -129,10 +129,11 @@ function renderStatus(status: ClusterStatus): string {
   const paused = status.pausedQueues.map((name) => `paused queue: ${name}\n`).join("");
   const head = `cluster ${status.clusterId}, term ${status.term}, ${leaderText}`;
   const { failuresTolerated } = status;
+  const reason = explainTwoNodes(status);
   const tolerance =
     failuresTolerated === undefined
       ? ""
-      : `the cluster ${describeTolerance(failuresTolerated)} now\n`;
+      : `the cluster ${describeTolerance(failuresTolerated)}${reason === undefined ? " now" : `, because ${reason}`}\n`;
   const groups = showsGroups(status) ? `\n${renderGroups(status)}` : "";
   return `${head}\n${tolerance}\n${table}${groups}${paused === "" ? "" : `\n${paused}`}`;
 }

@@ -47,3 +47,11 @@ test("a node that is behind is safe to stop only if the ready replicas are a quo
   };
   expect([isSafe([1, 2]), isSafe([1])]).toEqual([true, false]);
 });
+
+test("neither of two healthy nodes is safe to stop, and the advice is to add a node instead of waiting", () => {
+  const nodes = [1, 2].map((id) => ({ id, healthy: true }));
+  const groups = [0, 1].map((id) => ({ id, leader: 1, replicas: [1, 2], ready: [1, 2] }));
+  const status = create(StatusResponseSchema, { leader: 1, nodes, groups });
+  const verdict = { isSafe: false, reason: expect.stringMatching(/needs both.*add a third node/) };
+  expect(status.nodes.map((node) => checkStopSafety(node, status))).toEqual([verdict, verdict]);
+});

@@ -1,7 +1,7 @@
 /** Determines whether a node can be stopped without the cluster or one of its data groups losing its quorum. */
-import { listOf, type NodeStatus, type StatusResponse } from "@kqueuey/contract";
+import { explainTwoNodes, listOf, type NodeStatus, type StatusResponse } from "@kqueuey/contract";
 import { quorumOf, votersAmong } from "../../health/findings.ts";
-import { plural } from "../../text/format.ts";
+import { plural, sentence } from "../../text/format.ts";
 
 /** The verdict, with an explanation for the user. */
 export interface StopSafety {
@@ -17,6 +17,14 @@ function countsTowardQuorum({ healthy, role, conditions }: NodeStatus): boolean 
 
 /** Checks whether the other ready voters form a quorum without `node`. */
 export function checkStopSafety(node: NodeStatus, status: StatusResponse): StopSafety {
+  const safety = checkQuorums(node, status);
+  const reason = explainTwoNodes(status);
+  return safety.isSafe || reason === undefined
+    ? safety
+    : { isSafe: false, reason: sentence(reason) };
+}
+
+function checkQuorums(node: NodeStatus, status: StatusResponse): StopSafety {
   const { nodes, leader } = status;
   if (status.groups.length > 1 && nodes.length > 1) return checkGroups(node, status);
   const voters = votersAmong(nodes);
