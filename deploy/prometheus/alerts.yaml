@@ -1,5 +1,6 @@
 # Prometheus alert rules for KQueuey. They expect the scrape job "kqueuey" from docs/reference/metrics.md.
 # The target labels tell clusters apart: `cluster` in a static configuration, `namespace` and `service` in Kubernetes.
+# An alert on kqueuey_finding fires on a node's own verdict, which `kqueuey doctor` and the console show with its figures.
 groups:
   - name: kqueuey
     rules:
@@ -83,26 +84,44 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} reports the condition {{ $labels.condition }}."
           description: See docs/operate/troubleshooting.md for the meaning and remedy of each condition.
+      - alert: KQueueyNodeNotJudged
+        expr: up{job="kqueuey"} == 1 unless ignoring (finding, peer, group, kind) kqueuey_finding
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} reports no findings, so the alerts that depend on them cannot fire."
+          description: Nodes report findings from release 2.1.0. Finish the upgrade, and check that the scrape job keeps kqueuey_finding.
+      - alert: KQueueyFinding
+        expr: kqueuey_finding{finding=~"disk.unresponsive|loop.stalled|peer.cut|peer.distant"} == 1
+        for: 10m
+        labels: { severity: info }
+        annotations:
+          summary: "{{ $labels.instance }} reports the finding {{ $labels.finding }}."
+          description: "`kqueuey doctor` shows the details and the next step."
       - alert: KQueueyDiskFillsUp
-        expr: kqueuey_disk_free_bytes < 2e9 or predict_linear(kqueuey_disk_free_bytes[1h], 4 * 3600) < 0
+        # The alerts for disk space and memory use raw metrics, with the thresholds of the nodes' findings.
+        expr: |
+          kqueuey_disk_free_bytes < 2 * 2^30
+          or kqueuey_disk_free_bytes < max without (kind, name) (kqueuey_largest_stored_bytes) / 4
+          or predict_linear(kqueuey_disk_free_bytes[1h], 4 * 3600) < 0
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} is running out of disk space ({{ $value | humanize1024 }}B free now or predicted in four hours)."
           description: Sends are rejected when no quorum has free space. Free disk space, or find out why the queues are not draining.
       - alert: KQueueyErasureLate
-        expr: kqueuey_erasure_pending_seconds > 2 * 86400
+        expr: kqueuey_finding{finding="erasure.late"} == 1
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has been due to erase ended messages for {{ $value | humanizeDuration }}."
+          summary: "{{ $labels.instance }} has been due to erase ended messages for more than two days."
           description: Their bodies may stay on its disk for more than seven days. Free disk space, and run `kqueuey doctor`.
       - alert: KQueueySlowDisk
-        expr: histogram_quantile(0.99, rate(kqueuey_log_sync_seconds_bucket[5m])) > 0.1
+        expr: kqueuey_finding{finding="disk.slow"} == 1
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has a p99 fsync latency of {{ $value | humanizeDuration }}."
+          summary: "{{ $labels.instance }} has a p99 fsync latency of more than 100 ms."
           description: Every send waits for an fsync on a quorum, so slow disks increase send latency.
       - alert: KQueueyMemoryShort
         expr: process_resident_memory_bytes{job="kqueuey"} > 0.9 * kqueuey_memory_limit_bytes
@@ -133,11 +152,11 @@ groups:
           summary: "{{ $labels.instance }} has a memory limit of {{ $value | humanize1024 }}B, less than its settings allow it to use."
           description: "`kqueuey doctor` names the setting. Raise the memory limit, or lower --max-old-space-size, recentBodiesBytesMax or proposedBytesMax."
       - alert: KQueueyFollowerBehind
-        expr: kqueuey_peer_lag_entries > 100000
+        expr: kqueuey_finding{finding="peer.lagging"} == 1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: Node {{ $labels.peer }} is {{ $value }} Raft log entries behind the leader of group {{ or $labels.group "0" }}.
+          summary: Node {{ $labels.peer }} is more than 100,000 Raft log entries behind the leader of group {{ or $labels.group "0" }}.
           description: The node is slow or was down for a long time. Until it has caught up, the cluster tolerates one failure fewer.
       - alert: KQueueyCallsFail
         expr: sum by (job, cluster, namespace, service, operation, code) (rate(kqueuey_calls_failed_total{code=~"UNAVAILABLE|STORAGE_FULL|THROTTLED|INTERNAL"}[5m])) > 1
@@ -236,15 +255,15 @@ groups:
           summary: Messages outlived their retention period and were deleted without being acknowledged.
           description: "The log event `messages.expired` names the queues. Run more workers, turn the retention off, or set `attempts` to keep failing messages as dead letters."
       - alert: KQueueyEarlyEvictions
-        expr: max by (job, cluster, namespace, service, kind) (increase(kqueuey_early_evictions_total{kind!="history"}[30m])) > 0
+        expr: max by (job, cluster, namespace, service, kind) (kqueuey_finding{finding="records.evicted"}) == 1
         labels: { severity: warning }
         annotations:
           summary: "The cluster evicted {{ $labels.kind }} records early because they reached their memory limit."
           description: The busiest queues may store a repeated send again, exceed a group limit, or lose results and failed attempts. Partition them, send in batches, or keep results for a shorter time.
       - alert: KQueueyBackupOld
-        expr: time() - max by (job, cluster, namespace, service) (kqueuey_last_backup_timestamp_seconds) > 26 * 3600
+        expr: max by (job, cluster, namespace, service) (kqueuey_finding{finding="backup.old"}) == 1
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "The latest backup is {{ $value | humanizeDuration }} old."
-          description: Run `kqueuey doctor`, or check the job that runs `kqueuey backup`. The threshold suits daily backups.
+          summary: "The latest backup is more than 26 hours old."
+          description: Run `kqueuey doctor`, or check the job that runs `kqueuey backup`. For another interval than a day, alert on kqueuey_last_backup_timestamp_seconds instead.

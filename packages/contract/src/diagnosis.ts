@@ -1,6 +1,6 @@
 /**
- * The details of a node's problems, for `kqueuey doctor`. A node appends them to its metrics as comment lines. They
- * therefore need the same right and take the same route as the metrics, and their free text creates no time series.
+ * The details of a node's problems. `GET /findings` returns them. A node also appends them to its metrics as comment
+ * lines, which is where the `kqueuey doctor` of release 2.0.0 reads them.
  */
 import { isRecord } from "./unknown-values.ts";
 
@@ -17,9 +17,6 @@ export interface Diagnosis {
   /** A worker that polls `missingQueue`, if the caller may see its name. */
   readonly worker?: string | undefined;
 }
-
-/** Memory is low above this part of the budget. A single queue refuses sends at four fifths. */
-export const MEMORY_LOW_PART = 0.75;
 
 /** The start of a diagnosis line. These lines follow all metrics. */
 export const DIAGNOSIS_PREFIX = "# diagnosis ";

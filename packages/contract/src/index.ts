@@ -68,7 +68,6 @@ export {
   DIAGNOSIS_PREFIX,
   type Diagnosis,
   formatDiagnoses,
-  MEMORY_LOW_PART,
   parseDiagnoses,
   toDiagnosis,
 } from "./diagnosis.ts";
@@ -164,6 +163,13 @@ export type {
   SchemaMethod,
 } from "./methods.ts";
 export { RPC } from "./methods.ts";
+export {
+  FINDINGS_PATH,
+  FULL_EVIDENCE_MS,
+  type NodeFindings,
+  parseNodeFindings,
+  unknownHealth,
+} from "./node-findings.ts";
 export {
   describeDraining,
   describeUnavailablePartition,

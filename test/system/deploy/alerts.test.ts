@@ -12,6 +12,7 @@ type Metrics = Readonly<Record<string, string>>;
 const FOLLOWER = {
   up: "1x30",
   kqueuey_leader: "0x30",
+  'kqueuey_finding finding="disk.slow"': "0x30",
   'kqueuey_condition condition="auth.open"': "1x30",
   'kqueuey_condition condition="peers.plaintext"': "1x30",
 };
@@ -61,8 +62,39 @@ const SITUATIONS: readonly (readonly [string, readonly Metrics[], readonly strin
     ["KQueueyPeerDown"],
   ],
   [
+    "a node that reports no findings",
+    [LEADER, { up: "1x30", kqueuey_leader: "0x30" }],
+    ["KQueueyNodeNotJudged"],
+  ],
+  [
+    "a slow disk",
+    [{ ...LEADER, 'kqueuey_finding finding="disk.slow"': "1x30" }],
+    ["KQueueySlowDisk"],
+  ],
+  [
+    "a cut link",
+    [{ ...LEADER, 'kqueuey_finding finding="peer.cut",peer="2"': "1x30" }],
+    ["KQueueyFinding"],
+  ],
+  [
+    "a follower that lags",
+    [{ ...LEADER, 'kqueuey_finding finding="peer.lagging",peer="2"': "1x30" }],
+    ["KQueueyFollowerBehind"],
+  ],
+  [
+    "a queue that holds five times the free disk space",
+    [
+      {
+        ...LEADER,
+        kqueuey_disk_free_bytes: "1e10x30",
+        'kqueuey_largest_stored_bytes kind="queue",name="q"': "5e10x30",
+      },
+    ],
+    ["KQueueyDiskFillsUp"],
+  ],
+  [
     "a late erasure",
-    [{ ...LEADER, kqueuey_erasure_pending_seconds: "200000x30" }],
+    [{ ...LEADER, 'kqueuey_finding finding="erasure.late"': "1x30" }],
     ["KQueueyErasureLate"],
   ],
   ["an old backlog", [{ ...LEADER, ...OLD_MESSAGE, [AVAILABLE]: "1x30" }], ["KQueueyMessagesWait"]],
@@ -137,7 +169,7 @@ const SITUATIONS: readonly (readonly [string, readonly Metrics[], readonly strin
   ],
   [
     "an evicted result",
-    [{ ...LEADER, 'kqueuey_early_evictions_total kind="result"': "0x10 1x20" }],
+    [{ ...LEADER, 'kqueuey_finding finding="records.evicted",kind="result"': "_x10 1x20" }],
     ["KQueueyEarlyEvictions"],
   ],
   [
@@ -173,10 +205,10 @@ const SITUATIONS: readonly (readonly [string, readonly Metrics[], readonly strin
     [{ ...LEADER, ...GROUP, 'kqueuey_group_moving group="1"': "1x30" }],
     ["KQueueyGroupMoveStuck"],
   ],
-  ["a recent backup", [{ ...LEADER, kqueuey_last_backup_timestamp_seconds: "0x30" }], []],
+  ["a recent backup", [{ ...LEADER, 'kqueuey_finding finding="backup.old"': "0x30" }], []],
   [
     "an old backup",
-    [{ ...LEADER, kqueuey_last_backup_timestamp_seconds: "-100000x30" }],
+    [{ ...LEADER, 'kqueuey_finding finding="backup.old"': "1x30" }],
     ["KQueueyBackupOld"],
   ],
 ];

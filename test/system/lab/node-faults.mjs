@@ -2,6 +2,7 @@
  * Preloaded into a node with `--import`. `SYSTEM_TEST_MEMORY_MIB` sets the memory limit that the node sees, without
  * enforcing it. `SYSTEM_TEST_FAULTY_SLOT` names a slot that makes the state machine throw, as a bug would.
  * `SYSTEM_TEST_FULL_FOLDER` names a folder in which no file can be created, as on a full disk.
+ * `SYSTEM_TEST_WRITE_DELAY_MS` delays the end of every write and fsync, as a slow disk would.
  */
 import fs from "node:fs";
 
@@ -9,6 +10,7 @@ const {
   SYSTEM_TEST_MEMORY_MIB: memoryMib,
   SYSTEM_TEST_FAULTY_SLOT: faultySlot,
   SYSTEM_TEST_FULL_FOLDER: fullFolder,
+  SYSTEM_TEST_WRITE_DELAY_MS: writeDelayMs,
 } = process.env;
 
 if (memoryMib !== undefined) process.constrainedMemory = () => Number(memoryMib) * 2 ** 20;
@@ -31,4 +33,15 @@ if (fullFolder !== undefined) {
     return setImmediate(args.at(-1), Object.assign(new Error("planted"), { code: "ENOSPC" }));
   };
   fs.open = new Proxy(fs.open, { apply });
+}
+
+if (writeDelayMs !== undefined) {
+  const delayed =
+    (done) =>
+    (...results) =>
+      setTimeout(done, Number(writeDelayMs), ...results);
+  const apply = (write, self, args) =>
+    Reflect.apply(write, self, args.with(-1, delayed(args.at(-1))));
+  fs.writev = new Proxy(fs.writev, { apply });
+  fs.fdatasync = new Proxy(fs.fdatasync, { apply });
 }

@@ -1,15 +1,14 @@
 /** Converts the conditions and the diagnoses that nodes report into findings of `kqueuey doctor`. */
-import { type Diagnosis, describeCondition, parseDiagnoses } from "@kqueuey/contract";
+import { type Diagnosis, describeCondition } from "@kqueuey/contract";
 import { shellWord } from "../render/shell-word.ts";
 import { type Finding, formatNames } from "./finding.ts";
 
-/** Reports a node's conditions, with the details from its metrics if it has any. */
+/** Reports a node's conditions, with the details from its diagnoses. */
 export function checkConditions(
   conditions: readonly string[],
-  metrics: string,
+  explained: readonly Diagnosis[],
   where: string,
 ): readonly Finding[] {
-  const explained = parseDiagnoses(metrics);
   const unexplained = conditions
     .filter((name) => !explained.some(({ condition }) => condition === name))
     .map((condition): Diagnosis => ({ condition }));
@@ -22,20 +21,8 @@ export function checkConditions(
   });
 }
 
-/** Reports the queues whose calls fail. `metrics` are those of all nodes, and equal reports are merged. */
-export function checkFailingCalls(metrics: string): readonly Finding[] {
-  const findings = new Map<string, Finding>();
-  for (const { condition, why, queues, advice = "kqueuey top" } of parseDiagnoses(metrics)) {
-    if (condition !== undefined || why === undefined) continue;
-    const what = withQueues(why, queues);
-    findings.set(what, { severity: "warning", where: "queues", what, next: advice });
-  }
-  return [...findings.values()];
-}
-
-/** Notes the queues that workers poll although they do not exist. `metrics` are those of all nodes. */
-export function checkMissingQueues(metrics: string): readonly Finding[] {
-  const polls = parseDiagnoses(metrics);
+/** Notes the queues that workers poll although they do not exist. `polls` are the diagnoses of all nodes. */
+export function checkMissingQueues(polls: readonly Diagnosis[]): readonly Finding[] {
   const queues = new Set(polls.flatMap(({ missingQueue }) => missingQueue ?? []));
   return [...queues].sort().map((queue) => {
     const workers = polls.flatMap((each) =>

@@ -1,5 +1,4 @@
 /** Tests that `kqueuey doctor` counts one cause as one problem. */
-import { formatDiagnoses } from "@kqueuey/contract";
 import { expect, test } from "vitest";
 import { checkConditions } from "./condition-checks.ts";
 import { mergeNodeFindings } from "./merge-findings.ts";
@@ -9,7 +8,7 @@ function merge(...nodes: Record<string, string>[]) {
   return mergeNodeFindings(
     nodes.flatMap((node, at) => {
       const diagnoses = Object.entries(node).map(([condition, why]) => ({ condition, why }));
-      return checkConditions(Object.keys(node), formatDiagnoses(diagnoses), `node ${at + 1}`);
+      return checkConditions(Object.keys(node), diagnoses, `node ${at + 1}`);
     }),
   );
 }

@@ -17,6 +17,15 @@ interface Problem extends Finding {
   readonly nodes: readonly string[];
 }
 
+/** Separates the findings about nodes from those about the cluster or the queues, which several nodes may repeat. */
+export function splitBySubject(
+  findings: readonly Finding[],
+): Readonly<Record<"ofNodes" | "shared", readonly Finding[]>> {
+  const ofNodes = findings.filter(({ where }) => where.startsWith("node "));
+  const shared = findings.filter((each) => !ofNodes.includes(each));
+  return { ofNodes, shared: [...new Map(shared.map((each) => [each.what, each])).values()] };
+}
+
 /** Returns the merged problems, followed by the other findings. */
 export function mergeNodeFindings(findings: readonly Finding[]): readonly Finding[] {
   const byKey = new Map<string, Problem>();

@@ -1,31 +1,28 @@
-/** Checks one node from the outside for `kqueuey doctor`: its response time, clock and metrics. */
-import { errorMessage } from "@kqueuey/contract";
-import { type NodeHttp, OtherClusterError } from "../cluster/node-http.ts";
-import { formatShortDuration } from "../render/progress.ts";
-import { checkConditions } from "./condition-checks.ts";
-import { checkDiskSpace } from "./disk-check.ts";
-import type { Finding } from "./finding.ts";
+/**
+ * Checks one node for `kqueuey doctor`. The node judges its own health, and this file adds what only a caller can see:
+ * whether the node can be reached, its response time, its clock and its certificate.
+ */
 import {
-  checkLinks,
-  checkMemory,
-  checkRoundTrips,
-  checkScrub,
-  checkTransit,
-  type MetricLookup,
-  parseMetrics,
-} from "./metric-checks.ts";
+  errorMessage,
+  FINDINGS_PATH,
+  type NodeFindings,
+  parseNodeFindings,
+  type Finding as ServerFinding,
+  unknownHealth,
+} from "@kqueuey/contract";
+import { type NodeHttp, OtherClusterError } from "../cluster/node-http.ts";
+import { checkConditions } from "./condition-checks.ts";
+import type { Finding } from "./finding.ts";
 
 /** The result of checking one node. */
-export interface NodeCheck {
+export interface NodeCheck extends Omit<NodeFindings, "findings"> {
+  readonly id: number;
   readonly findings: readonly Finding[];
   /** How far the node's clock is ahead of ours, accurate to a second. Undefined if the node is unreachable. */
-  readonly clockOffsetMs: number | undefined;
-  readonly version: string | undefined;
-  /** The wall-clock time of the cluster's last backup, if the node reports one. */
-  readonly lastBackupMs?: number | undefined;
-  /** The node's metrics in the Prometheus text format, if they could be read. */
-  readonly metrics?: string;
+  readonly clockOffsetMs?: number | undefined;
 }
+
+type Probe = Omit<NodeCheck, "id">;
 
 /** The node to check, with the conditions that the cluster status reports for it. */
 export interface NodeToCheck {
@@ -44,8 +41,6 @@ export interface NodeToCheck {
 const ROUNDS = 3;
 /** The response time includes the distance to this machine, so it must allow for another continent. */
 const SLOW_RESPONSE_MS = 500;
-const SLOW_SYNC_MS = 50;
-const SLOW_ITERATION_MS = 500;
 /** How long a node's own address may take to respond before the node is checked through the endpoint instead. */
 const DIRECT_TIMEOUT_MS = 5_000;
 const METRICS_PATH = "/metrics?queues=0";
@@ -54,8 +49,9 @@ const METRICS_PATH = "/metrics?queues=0";
 export async function checkNode(node: NodeToCheck): Promise<NodeCheck> {
   const where = `node ${node.id}`;
   const check = await probeNode(node, where);
-  const conditions = checkConditions(node.conditions, check.metrics ?? "", where);
+  const conditions = checkConditions(node.conditions, check.diagnoses ?? [], where);
   return {
+    id: node.id,
     ...check,
     findings: [...conditions, ...check.findings, ...checkCertificates(node, where)],
   };
@@ -73,7 +69,7 @@ function checkCertificates(
   ];
 }
 
-async function probeNode(node: NodeToCheck, where: string): Promise<NodeCheck> {
+async function probeNode(node: NodeToCheck, where: string): Promise<Probe> {
   try {
     const { tookMs, clockMs: clockOffsetMs } = await measureLatency(node);
     const latencyText = `responds in ${tookMs.toFixed(0)} ms`;
@@ -87,10 +83,10 @@ async function probeNode(node: NodeToCheck, where: string): Promise<NodeCheck> {
             next: "check whether it is overloaded or far from this machine",
           };
     const response = await node.http.fetchAdvertised(node, {
-      path: METRICS_PATH,
+      path: FINDINGS_PATH,
       signal: node.signal,
     });
-    const { findings, ...facts } = checkMetrics(
+    const { findings, ...facts } = readFindings(
       node,
       response.status,
       await response.text(),
@@ -101,19 +97,14 @@ async function probeNode(node: NodeToCheck, where: string): Promise<NodeCheck> {
     // The cluster-wide checks already report a node that is down.
     if (!node.healthy) {
       const findings = error instanceof OtherClusterError ? [secondCluster(node, where)] : [];
-      return { findings, clockOffsetMs: undefined, version: undefined };
+      return { findings };
     }
     const why = errorMessage(error);
     const what = `${node.clientUrl} is unreachable from this machine: ${why}`;
     const forwarded = await checkThroughEndpoint(node, where, why);
     if (forwarded !== undefined) return forwarded;
     const next = tlsAdvice(why) ?? "check that the node is running and that no firewall blocks it";
-    const finding: Finding = { severity: "critical", where, what, next };
-    return {
-      findings: [finding],
-      clockOffsetMs: undefined,
-      version: undefined,
-    };
+    return { findings: [{ severity: "critical", where, what, next }] };
   }
 }
 
@@ -147,20 +138,28 @@ async function checkThroughEndpoint(
   node: NodeToCheck,
   where: string,
   why: string,
-): Promise<NodeCheck | undefined> {
-  const request = { path: METRICS_PATH, signal: node.signal };
-  const response = await node.http.forward(node, request).catch(() => undefined);
-  // A rejected access key says nothing about the node, because the endpoint itself rejects it.
-  if (response?.status !== 200 && !(response?.status === 403 && node.inspectsOnly))
-    return undefined;
-  const { findings, ...facts } = checkMetrics(node, response.status, response.text, where);
+): Promise<Probe | undefined> {
+  const forward = (path: string) =>
+    node.http.forward(node, { path, signal: node.signal }).catch(() => undefined);
+  const response = await forward(FINDINGS_PATH);
+  if (response?.status !== 200) {
+    // Release 2.0.0 has no findings, so the response for the metrics tells whether the node can be reached at all. A
+    // rejected access key says nothing about the node, because the endpoint itself rejects it.
+    const status = (await forward(METRICS_PATH))?.status;
+    if (status !== 200 && !(status === 403 && node.inspectsOnly)) return undefined;
+  }
+  const { findings, ...facts } = readFindings(
+    node,
+    response?.status ?? 404,
+    response?.text ?? "",
+    where,
+  );
   const what = `checked through the endpoint, without latency and clock, because ${node.clientUrl} cannot be used from this machine: ${why}`;
   const next = tlsAdvice(why);
   // A client of a proxy needs to trust only the proxy's certificate, so for that client a TLS error is only a note.
   const severity = next === undefined || node.http.isProxied ? "ok" : "warning";
   return {
     findings: [{ severity, where, what, ...(next !== undefined && { next }) }, ...findings],
-    clockOffsetMs: undefined,
     ...facts,
   };
 }
@@ -192,55 +191,24 @@ async function measureLatency(
   return { tookMs, clockMs };
 }
 
-function checkMetrics(
-  { inspectsOnly }: NodeToCheck,
+function readFindings(
+  { id, inspectsOnly }: NodeToCheck,
   status: number,
   text: string,
   where: string,
-): Omit<NodeCheck, "clockOffsetMs"> {
-  if (status !== 200) {
-    const what = `its metrics cannot be read (HTTP ${status}): disk, memory and missing queues were not checked`;
-    const next = "use an access key that has the metrics or watch right";
-    const severity = status === 403 && inspectsOnly ? "ok" : "warning";
-    return { findings: [{ severity, where, what, next }], version: undefined };
-  }
-  const value = parseMetrics(text);
-  const findings = [
-    checkDiskSpace(text, where),
-    checkFsyncLatency(value, where),
-    checkScrub(value, where),
-    checkEventLoop(value, where),
-    checkMemory(value, where),
-    checkRoundTrips(text, where),
-    ...checkLinks(text, where),
-    checkTransit(text, where),
-  ];
-  const version = /^kqueuey_build_info\{version="([^"]*)"/m.exec(text)?.[1];
-  const backupSeconds = value("kqueuey_last_backup_timestamp_seconds");
-  const lastBackupMs = backupSeconds === undefined ? undefined : backupSeconds * 1_000;
+): Probe {
+  const report = parseNodeFindings(text);
+  if (report === undefined) return { findings: [toFinding(unknownHealth(id, `HTTP ${status}`))] };
+  const findings = report.findings.map(toFinding);
+  if (report.diagnoses !== undefined) return { ...report, findings };
+  const what =
+    "its metrics cannot be read with this access key: backups, refused calls and missing queues were not checked";
+  const next = "use an access key that has the metrics or watch right";
   return {
-    findings: findings.flatMap((finding) => finding ?? []),
-    version,
-    lastBackupMs,
-    metrics: text,
+    findings: [...findings, { severity: inspectsOnly ? "ok" : "warning", where, what, next }],
   };
 }
 
-function checkFsyncLatency(value: MetricLookup, where: string): Finding | undefined {
-  const count = value("kqueuey_log_sync_seconds_count") ?? 0;
-  const seconds = value("kqueuey_log_sync_seconds_sum");
-  if (count === 0 || seconds === undefined) return undefined;
-  const ms = (seconds * 1_000) / count;
-  const what = `average fsync latency is ${ms.toFixed(1)} ms`;
-  if (ms <= SLOW_SYNC_MS) return { severity: "ok", where, what };
-  const next = "every send waits for an fsync: give the node a dedicated SSD or NVMe disk";
-  return { severity: "warning", where, what, next };
-}
-
-function checkEventLoop(value: MetricLookup, where: string): Finding | undefined {
-  const ms = (value("kqueuey_loop_iteration_max_seconds") ?? 0) * 1_000;
-  if (ms <= SLOW_ITERATION_MS) return undefined;
-  const what = `its event loop stalled for ${formatShortDuration(ms)} within the last two minutes`;
-  const next = "give it more CPU and memory, and move competing workloads off its machine";
-  return { severity: "warning", where, what, next };
+function toFinding({ subject, ...finding }: ServerFinding): Finding {
+  return { ...finding, where: subject };
 }

@@ -8,7 +8,14 @@ import { checkPartitions, checkSlots, type PartitionCheckDeps } from "./partitio
 async function check(client: ClusterClient, changes: Partial<PartitionCheckDeps>) {
   const status = await client.clusterStatus();
   const { signal } = new AbortController();
-  const deps = { client, status, signal, nowMs: Date.now(), metricsOf: () => Promise.resolve("") };
+  const deps = {
+    client,
+    status,
+    nodes: [],
+    signal,
+    nowMs: Date.now(),
+    metricsOf: () => Promise.resolve(""),
+  };
   const findings = await checkPartitions({ ...deps, ...changes });
   return findings.map(({ what, next }) => `${what}; ${next}`);
 }

@@ -13,6 +13,8 @@ import { checkSaturation, type SaturationCheckDeps } from "./saturation-check.ts
 /** What the checks read from the cluster. */
 export interface PartitionCheckDeps extends SaturationCheckDeps {
   readonly nowMs: number;
+  /** Returns a node's metrics, or "" if they cannot be read. */
+  metricsOf(node: number): Promise<string>;
 }
 
 const DRAINING_LONG_MS = 3_600_000;

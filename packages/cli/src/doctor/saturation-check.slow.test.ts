@@ -1,11 +1,11 @@
-/** Tests when `kqueuey doctor` names a saturated leader, with real queues and scripted rates and metrics. */
+/** Tests when `kqueuey doctor` names a saturated leader, with real queues and scripted rates and loads. */
 import type { ClusterClient } from "@kqueuey/client";
 import { expect, test } from "vitest";
 import { setUp } from "../testing/command-line.ts";
 import { checkSaturation } from "./saturation-check.ts";
 
-/** The utilization of a node's event loop in a sample, counted from 1. NaN stands for unreadable metrics. */
-type Load = (node: number, sample: number) => number;
+/** The utilization of a node's event loop, or undefined if the node has not reported it. */
+type Load = (node: number) => number | undefined;
 
 /** The cluster lists this queue, but can no longer describe it. */
 const DELETED = "deleted";
@@ -20,24 +20,15 @@ async function check(
   const page = await client.listQueueStats();
   const queues = page.queues.map((stats) => ({ ...stats, sentPerSecond: rates[stats.name] ?? 0 }));
   const sentPerSecond = queues.reduce((sum, stats) => sum + stats.sentPerSecond, 0);
-  const readings = new Map<number, { seconds: number; active: number }>();
-  const findings = await checkSaturation(
-    {
-      client: {
-        describeQueue: (name) => client.describeQueue(name === DELETED ? "missing" : name),
-        listQueueStats: async () => ({ ...page, queues, total: { ...page.total, sentPerSecond } }),
-      },
-      status: { ...status, groups: groups.filter(({ leader = 0 }) => !drained?.includes(leader)) },
-      metricsOf: async (node) => {
-        const { seconds, active } = readings.get(node) ?? { seconds: 0, active: 0 };
-        readings.set(node, { seconds: seconds + 1, active: active + load(node, seconds + 1) });
-        if (Number.isNaN(load(node, seconds))) return "";
-        return `kqueuey_loop_seconds_total{state="active"} ${active}\nkqueuey_loop_seconds_total{state="idle"} ${seconds - active}\n`;
-      },
-      signal: new AbortController().signal,
+  const findings = await checkSaturation({
+    client: {
+      describeQueue: (name) => client.describeQueue(name === DELETED ? "missing" : name),
+      listQueueStats: async () => ({ ...page, queues, total: { ...page.total, sentPerSecond } }),
     },
-    0,
-  );
+    status: { ...status, groups: groups.filter(({ leader = 0 }) => !drained?.includes(leader)) },
+    nodes: status.nodes.map(({ id }) => ({ id, loopUtilization: load(id) })),
+    signal: new AbortController().signal,
+  });
   expect(findings.filter(({ severity }) => severity !== "ok")).toEqual([]);
   return findings.map(({ what, next }) => `${what}; ${next}`);
 }
@@ -82,15 +73,12 @@ test("every leader that many small queues saturate is named while one node has r
   );
 });
 
-test("nothing is reported unless a saturation lasts while another leader has room", async () => {
+test("nothing is reported unless a node is saturated while another leader has room", async () => {
   const { client, leader, spare, skewed } = await start("q");
   const loads: Readonly<Record<string, Load>> = {
-    "a spike that ends": (node, sample) => (sample <= 3 ? skewed(node, sample) : 0.3),
-    "a spike that begins": (node, sample) => (sample > 1 ? skewed(node, sample) : 0.3),
-    "room that does not last": (node, sample) => (sample === 4 ? 0.9 : skewed(node, sample)),
     "equally busy nodes": () => 0.95,
     "a leader that has room": (node) => (node === leader ? 0.7 : 0.1),
-    "unreadable metrics": (node) => (node === leader ? 0.95 : Number.NaN),
+    "nodes that report nothing": (node) => (node === leader ? 0.95 : undefined),
   };
   for (const [title, load] of Object.entries(loads))
     expect(await check(client, { q: 5_000 }, load), title).toEqual([]);

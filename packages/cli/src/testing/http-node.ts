@@ -1,5 +1,6 @@
 /** A stub HTTP server that stands in for a node in tests. */
 import { createServer, type RequestListener } from "node:http";
+import type { Finding, NodeFindings } from "@kqueuey/contract";
 
 /** A running stub node. */
 export interface HttpNode {
@@ -24,6 +25,21 @@ export async function startAdminNode(
     return response.end(JSON.stringify({ clusterId: "dev", leader: 1, nodes, level }));
   });
   return node;
+}
+
+/** A check that node 1 has passed for an hour. */
+export const PASSED: Finding = {
+  kind: "disk.low",
+  severity: "ok",
+  subject: "node 1",
+  what: "has room",
+  evidenceMs: 3_600_000,
+};
+
+/** Returns a handler that responds to every request with these findings, by default those of a healthy node. */
+export function judgedAs(report: Partial<NodeFindings> = {}): RequestListener {
+  return (_, response) =>
+    void response.end(JSON.stringify({ findings: [PASSED], diagnoses: [], ...report }));
 }
 
 /** Starts a server on a free local port that passes every request to `handler`. */

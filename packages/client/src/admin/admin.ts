@@ -211,6 +211,7 @@ export class Admin {
         clientUrl: node.clientUrl,
         peerAddress: node.peerAddress,
         ...(node.zone !== "" && { zone: node.zone }),
+        ...(node.version !== "" && { version: node.version }),
         appliedIndex: Number(node.appliedIndex),
         healthy: node.healthy,
         ...(node.drained && { drained: true }),

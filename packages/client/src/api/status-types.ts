@@ -35,6 +35,8 @@ export interface NodeStatus {
   readonly peerAddress: string;
   /** The node's zone. Absent if it has none. */
   readonly zone?: string;
+  /** The release that the node runs. Absent while it is unknown. */
+  readonly version?: string;
   /** The index of the last Raft log entry that the node is known to have applied. */
   readonly appliedIndex: number;
   readonly healthy: boolean;

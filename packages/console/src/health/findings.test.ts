@@ -12,7 +12,7 @@ function titles(leader: number | undefined, nodes: readonly Node[]): readonly st
     ...(leader === undefined ? {} : { leader }),
     nodes: all,
   });
-  return clusterFindings(status).map(({ severity, title }) => `${severity}: ${title}`);
+  return clusterFindings(status, new Map()).map(({ severity, title }) => `${severity}: ${title}`);
 }
 
 describe("clusterFindings", () => {

@@ -9,8 +9,10 @@ import {
   type StatusResponse,
   showsGroups,
 } from "@kqueuey/contract";
+import type { FindingsByNode } from "../api/node-findings.ts";
 import type { Route } from "../routes.ts";
 import { plural, sentence } from "../text/format.ts";
+import { nodeProblems } from "./node-health.ts";
 
 /** The severity of a problem, or `info` for a note that needs no action. */
 type Severity = ConditionSeverity | "info";
@@ -30,7 +32,10 @@ const CLUSTER: Route = { page: "cluster" };
 const ORDER: readonly Severity[] = ["critical", "warning", "info"];
 
 /** Returns the problems of the cluster and its nodes, most severe first. */
-export function clusterFindings(status: StatusResponse): readonly Finding[] {
+export function clusterFindings(
+  status: StatusResponse,
+  byNode: FindingsByNode,
+): readonly Finding[] {
   const { nodes } = status;
   const unreachable = nodes.filter(({ healthy }) => !healthy);
   const spare = spareNodesOf(status);
@@ -39,6 +44,7 @@ export function clusterFindings(status: StatusResponse): readonly Finding[] {
     ...(outage === undefined ? [] : [outage]),
     ...unreachable.map((node) => unreachableFinding(node, status, spare)),
     ...nodes.flatMap(conditionFindings),
+    ...nodeProblems(byNode),
     ...nodes.filter(({ drained }) => drained).map(drainFinding),
     ...groupFindings(status),
   ];

@@ -380,6 +380,10 @@ export class AccessControl implements Authorizer {
     return this.#rightsOf(principal)?.allows("admin") === true;
   }
 
+  readsMetrics({ principal }: CallContext): boolean {
+    return this.#rightsOf(principal)?.allows("metrics") === true;
+  }
+
   inspectsOnly({ principal }: CallContext): boolean {
     return this.#rightsOf(principal)?.inspectsOnly === true;
   }

@@ -29,6 +29,7 @@ export type GuardedPath =
   | "/healthz"
   | "/readyz"
   | "/clusterz"
+  | "/findings"
   | "/metrics"
   | "/lostz"
   | "/backup"
@@ -44,6 +45,7 @@ export const PATH_PERMISSIONS: Readonly<Record<GuardedPath, Action | "key" | "no
   "/healthz": "nothing",
   "/readyz": "nothing",
   "/clusterz": "key",
+  "/findings": "key",
   "/metrics": "metrics",
   "/lostz": "admin",
   "/backup": "backup",

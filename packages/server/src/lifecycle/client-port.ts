@@ -5,7 +5,13 @@
  */
 
 import { must } from "@kqueuey/base";
-import { formatDiagnoses, NODE_HEADER, STREAM_PATH } from "@kqueuey/contract";
+import {
+  FINDINGS_PATH,
+  formatDiagnoses,
+  NODE_HEADER,
+  type NodeFindings,
+  STREAM_PATH,
+} from "@kqueuey/contract";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { ACCESS_PATH_PREFIX, createAccessHandler } from "../api/admin/access-handler.ts";
 import {
@@ -19,6 +25,7 @@ import {
   createBackupRecordHandler,
 } from "../api/admin/backup-handler.ts";
 import { CONSOLE_FOLDERS, createConsoleHandler } from "../api/admin/console-handler.ts";
+import { createFindingsHandler } from "../api/admin/findings.ts";
 import { forwardToLeader, forwardToNamedNode } from "../api/admin/forwarding.ts";
 import { createHealthHandlers } from "../api/admin/health.ts";
 import { withKeyFileReport } from "../api/admin/key-file-report.ts";
@@ -56,6 +63,8 @@ import type { Members } from "../members/members.ts";
 import type { CallLog } from "../observe/call-log.ts";
 import { type Conditions, DESCRIPTOR_LIMIT_ADVICE } from "../observe/conditions.ts";
 import { diagnose } from "../observe/diagnoses.ts";
+import { findingsOf } from "../observe/findings/node-checks.ts";
+import { loopUtilizationOf, readNodeFacts } from "../observe/findings/node-facts.ts";
 import { EDGE_BYTES, memoryBudgetOf } from "../observe/metrics/memory-budget.ts";
 import { type MetricSources, renderNodeMetrics } from "../observe/metrics/node-metrics.ts";
 import { NodeBackend, type NodeBackendDeps } from "./node-backend.ts";
@@ -171,6 +180,16 @@ export class ClientPort {
     return comments === "" ? metrics : Buffer.concat([metrics, Buffer.from(comments)]);
   }
 
+  async #judge(): Promise<NodeFindings> {
+    const sources = await this.#metricSources();
+    const facts = await readNodeFacts(sources);
+    return {
+      findings: findingsOf(this.#config.nodeId, facts),
+      diagnoses: [...sources.diagnoses.conditions, ...sources.diagnoses.missingQueues],
+      loopUtilization: loopUtilizationOf(facts),
+    };
+  }
+
   async #metricSources(): Promise<MetricSources> {
     const { callLog, conditions, engine, facts, health } = this.#deps;
     const { nodeId } = this.#config;
@@ -267,6 +286,7 @@ export class ClientPort {
     });
     return [
       ["/metrics", hideWorkerNames(forwardToNamedNode("/metrics", metrics, deps), access)],
+      [FINDINGS_PATH, createFindingsHandler(() => this.#judge(), access, deps)],
       ["/lostz", forwardToNamedNode("/lostz", lost, deps)],
       ["/backup", backup],
       ["/members", forwardToLeader("/members", createMembersHandler(members), deps)],

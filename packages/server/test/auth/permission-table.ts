@@ -192,6 +192,7 @@ export const PATHS: Readonly<Record<GuardedPath, ExpectedPermission>> = {
   "/healthz": "nothing",
   "/readyz": "nothing",
   "/clusterz": "key",
+  "/findings": "key",
   "/metrics": "watch",
   "/lostz": "admin",
   "/backup": "admin",

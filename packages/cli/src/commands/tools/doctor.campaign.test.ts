@@ -6,7 +6,7 @@ import { createServer } from "node:https";
 import { KQueueyError, NODE_CONDITIONS, NODE_HEADER } from "@kqueuey/contract";
 import { expect, onTestFinished, test } from "vitest";
 import { setUp } from "../../testing/command-line.ts";
-import { startHttpNode } from "../../testing/http-node.ts";
+import { judgedAs, startHttpNode } from "../../testing/http-node.ts";
 
 // The stubbed nodes have no client URL, so doctor runs only its cluster-wide checks.
 test("doctor exits according to its most severe finding and suggests a fix for each problem", async () => {
@@ -45,7 +45,7 @@ test("doctor --json prints the overall severity and that of each finding", async
 });
 
 test("doctor shows when a node's certificates expire", async () => {
-  const { url, close } = await startHttpNode((_, response) => void response.end());
+  const { url, close } = await startHttpNode(judgedAs());
   onTestFinished(close);
   const t = setUp();
   t.spy.stubStatus([{ clientUrl: url, certificateEndsAtMs: Date.UTC(2099, 0, 2) }]);
@@ -54,24 +54,8 @@ test("doctor shows when a node's certificates expire", async () => {
   );
 });
 
-test.each([
-  [true, 0],
-  [false, 5],
-])(
-  "if metrics are denied and inspectsOnly is %s, doctor exits with %d",
-  async (inspectsOnly, code) => {
-    const { url, close } = await startHttpNode((request, response) => {
-      response.writeHead(request.url?.startsWith("/metrics") ? 403 : 200).end();
-    });
-    onTestFinished(close);
-    const t = setUp();
-    t.spy.stubStatus([{ clientUrl: url }], { inspectsOnly });
-    expect(await t.run("doctor")).toMatchObject({ code, out: expect.stringContaining("HTTP 403") });
-  },
-);
-
 test("doctor counts a shared condition once, but --json lists it for each node", async () => {
-  const { url, close } = await startHttpNode((_, response) => void response.end());
+  const { url, close } = await startHttpNode(judgedAs());
   onTestFinished(close);
   const t = setUp();
   const node = { clientUrl: url, conditions: ["disk.full"] };
@@ -83,7 +67,7 @@ test("doctor counts a shared condition once, but --json lists it for each node",
 });
 
 test("doctor reports a node's condition with the severity and advice from NODE_CONDITIONS", async () => {
-  const { url, close } = await startHttpNode((_, response) => void response.end());
+  const { url, close } = await startHttpNode(judgedAs());
   onTestFinished(close);
   const t = setUp();
   t.spy.stubStatus([{ clientUrl: url, conditions: ["disk.full"] }]);
@@ -93,7 +77,7 @@ test("doctor reports a node's condition with the severity and advice from NODE_C
 });
 
 test("doctor counts the checks that have passed and keeps its notes, and --all lists everything", async () => {
-  const { url, close } = await startHttpNode((_, response) => void response.end());
+  const { url, close } = await startHttpNode(judgedAs());
   onTestFinished(close);
   const t = setUp();
   t.spy.stubStatus([{ clientUrl: url }], { pausedQueues: ["mail"] });
@@ -324,7 +308,9 @@ test.each([
 
 test("doctor notes that the key needs inspect if only the metrics show queues", async () => {
   let metrics = "kqueuey_queues 0\n";
-  const { url, close } = await startHttpNode((_, response) => void response.end(metrics));
+  const { url, close } = await startHttpNode((request, response) =>
+    request.url === "/findings" ? judgedAs()(request, response) : void response.end(metrics),
+  );
   onTestFinished(close);
   const t = setUp();
   t.spy.stubStatus([{ clientUrl: url }]);
@@ -344,21 +330,6 @@ test("doctor counts a node that is down once", async () => {
   expect((await t.run("doctor", "--endpoint", url)).out).toMatch(/\n1 problem found\n$/);
 });
 
-test("doctor notes that there is no backup, or else shows the age of the last one", async () => {
-  let metrics = 'kqueuey_build_info{version="1"} 1\n';
-  const { url, close } = await startHttpNode((_, response) => void response.end(metrics));
-  onTestFinished(close);
-  const t = setUp();
-  t.spy.stubStatus([{ clientUrl: url }]);
-  expect((await t.run("doctor")).out).toMatch(/^NOTE +cluster +no backup has been recorded$/m);
-  t.spy.stubStatus([{ clientUrl: url, conditions: ["backup.failed"] }]);
-  expect((await t.run("doctor")).out).not.toMatch(/backupTo|next: .*kqueuey doctor/);
-  metrics += `kqueuey_last_backup_timestamp_seconds ${Date.now() / 1_000 - 7_200}\n`;
-  expect((await t.run("doctor", "--all")).out).toMatch(
-    /^OK +cluster +the last backup was made 2h /m,
-  );
-});
-
 test("NODE_CONDITIONS has exactly the conditions that the troubleshooting guide lists", () => {
   const path = new URL("../../../../../docs/operate/troubleshooting.md", import.meta.url);
   const section =
@@ -370,7 +341,7 @@ test("NODE_CONDITIONS has exactly the conditions that the troubleshooting guide 
 });
 
 test("doctor reports an expired certificate as one critical problem", async () => {
-  const { url, close } = await startHttpNode((_, response) => void response.end());
+  const { url, close } = await startHttpNode(judgedAs());
   onTestFinished(close);
   const t = setUp();
   t.spy.stubStatus([{ clientUrl: url, conditions: ["certificate.ends", "certificate.expired"] }]);
@@ -389,8 +360,8 @@ test("a node's certificate error is a warning, or a note if the endpoint is a pr
   const untrusted = {
     clientUrl: `https://127.0.0.1:${typeof address === "object" ? address?.port : 0}`,
   };
-  const { url, close } = await startHttpNode(
-    (_, response) => void response.setHeader(NODE_HEADER, "1").end(),
+  const { url, close } = await startHttpNode((request, response) =>
+    judgedAs()(request, response.setHeader(NODE_HEADER, "1")),
   );
   onTestFinished(close);
   const t = setUp();

@@ -1,6 +1,6 @@
 /** `kqueuey doctor`: runs health checks against every node and recommends a fix for each problem. */
 import type { ClusterStatus } from "@kqueuey/client";
-import { corruptSingleNode, dataGroupsOf } from "@kqueuey/contract";
+import { corruptSingleNode, dataGroupsOf, FULL_EVIDENCE_MS } from "@kqueuey/contract";
 import type { Command } from "commander";
 import {
   addClusterOptions,
@@ -10,13 +10,13 @@ import {
 } from "../../cluster/cluster-command.ts";
 import { NodeHttp } from "../../cluster/node-http.ts";
 import { learnMembers } from "../../contexts/learn-members.ts";
-import { checkFailingCalls, checkMissingQueues } from "../../doctor/condition-checks.ts";
+import { checkMissingQueues } from "../../doctor/condition-checks.ts";
 import { describeQueues } from "../../doctor/described-queues.ts";
 import { checkQueueEncryption } from "../../doctor/encryption-checks.ts";
 import { type Finding, SEVERITIES, worstOf } from "../../doctor/finding.ts";
 import { checkGroups } from "../../doctor/group-checks.ts";
 import { checkKeyFiles } from "../../doctor/key-file-check.ts";
-import { mergeNodeFindings } from "../../doctor/merge-findings.ts";
+import { mergeNodeFindings, splitBySubject } from "../../doctor/merge-findings.ts";
 import { checkNode, type NodeCheck, readMetrics } from "../../doctor/node-check.ts";
 import { checkPartitions, checkSlots } from "../../doctor/partition-checks.ts";
 import { checkHiddenQueues, checkQueues, type QueueCheck } from "../../doctor/queue-checks.ts";
@@ -66,12 +66,13 @@ export function addDoctor(parent: Command, context: CliContext): void {
 }
 
 async function runChecks(context: CliContext, options: Options): Promise<void> {
-  const { status, queues } = await withClient(
+  const { status, checks, queues } = await withClient(
     context,
     { ...options, timeout: options.timeout ?? TIMEOUT_MS },
     async (client) => {
       const status = await client.clusterStatus({ signal: context.signal });
-      if (status.leader === undefined) return { status, queues: UNCHECKED };
+      const checks = await checkNodes(context, options, status);
+      if (status.leader === undefined) return { status, checks, queues: UNCHECKED };
       const signal = timeLimit(context);
       const http = new NodeHttp(context, options, status);
       const metricsOf = (node: number): Promise<string> =>
@@ -86,43 +87,40 @@ async function runChecks(context: CliContext, options: Options): Promise<void> {
         checkDeadLetterMemory({ client, status, metricsOf, signal }),
         checkTopics(client, Date.now(), signal),
         checkDroppingSubscriptions(client, signal),
-        checkPartitions({ client, status, metricsOf, nowMs: Date.now(), signal }),
+        checkPartitions({ client, status, nodes: checks, metricsOf, nowMs: Date.now(), signal }),
       ]);
-      return { status, queues: { ...checked, findings: [...checked.findings, ...others.flat()] } };
+      return {
+        status,
+        checks,
+        queues: { ...checked, findings: [...checked.findings, ...others.flat()] },
+      };
     },
   );
   const { findings: queueFindings, seesNoQueue, rankings, unlistedCount = 0 } = queues;
   learnMembers(context, options, status.nodes);
   const http = new NodeHttp(context, options, status);
-  const signal = timeLimit(context);
-  const checks = await Promise.all(
-    status.nodes
-      .filter(({ clientUrl }) => clientUrl !== "")
-      .map((node) =>
-        checkNode({ ...node, inspectsOnly: status.inspectsOnly === true, http, signal }),
-      ),
-  );
   const healthy = status.nodes.filter((node) => node.healthy);
   const keyFindings = await checkKeyFiles(http, healthy, timeLimit(context));
   // After Ctrl-C, the cancelled checks would be reported as unreachable nodes.
   context.signal.throwIfAborted();
-  const allMetrics = checks.map(({ metrics = "" }) => metrics).join("\n");
+  const allMetrics = (
+    await Promise.all(healthy.map((node) => readMetrics(http, node, timeLimit(context))))
+  ).join("\n");
   const diagnosed = new Set(queueFindings.map(({ diagnosis }) => diagnosis?.queue));
   const pausedQueues = status.pausedQueues.filter((queue) => !diagnosed.has(queue));
-  const missingQueues = checkMissingQueues(allMetrics);
+  const missingQueues = checkMissingQueues(checks.flatMap(({ diagnoses = [] }) => diagnoses));
+  const { ofNodes, shared } = splitBySubject(checks.flatMap((check) => check.findings));
   const general = [
     ...(seesNoQueue ? checkHiddenQueues(allMetrics) : []),
     ...checkCluster({ ...status, pausedQueues }, checks),
     ...checkGroups(status),
     ...checkPodZones(status.nodes),
     ...keyFindings,
-    ...checkFailingCalls(allMetrics),
+    ...shared,
     ...missingQueues,
-    ...checkBackup(status, checks),
     ...queueFindings,
     ...checkDeletedTopics(allMetrics, queueFindings, Date.now()),
   ];
-  const ofNodes = checks.flatMap((check) => check.findings);
   const findings = [...general, ...ofNodes];
   const worst = worstOf(findings);
   const queueNotes = [
@@ -138,6 +136,17 @@ async function runChecks(context: CliContext, options: Options): Promise<void> {
   print(context, options, { json: { severity: worst, findings, queues: rankings ?? null }, text });
   if (worst === "critical") throw new CommandExit(EXIT_CODE.unavailable);
   if (worst === "warning") throw new CommandExit(EXIT_CODE.refused);
+}
+
+function checkNodes(
+  context: CliContext,
+  options: Options,
+  status: ClusterStatus,
+): Promise<readonly NodeCheck[]> {
+  const http = new NodeHttp(context, options, status);
+  const shared = { inspectsOnly: status.inspectsOnly === true, http, signal: timeLimit(context) };
+  const nodes = status.nodes.filter(({ clientUrl }) => clientUrl !== "");
+  return Promise.all(nodes.map((node) => checkNode({ ...node, ...shared })));
 }
 
 function timeLimit({ signal }: CliContext): AbortSignal {
@@ -177,7 +186,9 @@ function checkCluster(status: ClusterStatus, checks: readonly NodeCheck[]): read
       "synchronise them with NTP (chrony, systemd-timesyncd): request signatures and timestamps depend on it";
     findings.push({ severity: "warning", where, what, next });
   }
-  const versions = [...new Set(checks.flatMap(({ version }) => version ?? []))].sort();
+  const versions = [
+    ...new Set(nodes.flatMap(({ healthy, version = [] }) => (healthy ? version : []))),
+  ].sort();
   if (versions.length > 1) {
     const what = `nodes run different versions: ${versions.join(", ")}`;
     findings.push({
@@ -196,31 +207,22 @@ function checkCluster(status: ClusterStatus, checks: readonly NodeCheck[]): read
   return findings;
 }
 
-/** Reports the last backup. Not every cluster needs backups, so their absence is only a note. */
-function checkBackup({ nodes }: ClusterStatus, checks: readonly NodeCheck[]): readonly Finding[] {
-  const where = "cluster";
-  // Only the metrics tell whether there is a backup, and a node whose metrics were read has a version.
-  if (checks.every(({ version }) => version === undefined)) return [];
-  const times = checks.flatMap(({ lastBackupMs }) => lastBackupMs ?? []);
-  if (times.length === 0) {
-    const isFailing = nodes.some(({ conditions }) =>
-      conditions.some((name) => name.startsWith("backup.")),
-    );
-    const next = isFailing
-      ? "resolve the warnings about automatic backups"
-      : "replication does not undo a mistaken purge or delete: check that backupTo is set, or see `kqueuey backup --help`";
-    return [{ severity: "ok", where, what: "no backup has been recorded", next }];
-  }
-  const age = formatShortDuration(Date.now() - Math.max(...times));
-  return [{ severity: "ok", where, what: `the last backup was made ${age} ago` }];
-}
-
 /** Replaces the checks that have passed by one line that counts them. Notes stay. */
 function foldPassed(findings: readonly Finding[]): readonly Finding[] {
   const kept = findings.filter(({ severity, next }) => severity !== "ok" || next !== undefined);
   const passed = findings.length - kept.length;
   if (passed < 2) return findings;
-  const what = `${passed} checks passed; kqueuey doctor --all lists them`;
+  const [newest] = findings
+    .filter(({ severity, where }) => severity === "ok" && where.startsWith("node "))
+    .flatMap(({ where, evidenceMs = FULL_EVIDENCE_MS }) =>
+      evidenceMs < FULL_EVIDENCE_MS ? { where, evidenceMs } : [],
+    )
+    .sort((one, other) => one.evidenceMs - other.evidenceMs);
+  const limit =
+    newest === undefined
+      ? ""
+      : `, but those of ${newest.where} cover only the ${formatShortDuration(newest.evidenceMs)} since it started`;
+  const what = `${passed} checks passed${limit}; kqueuey doctor --all lists them`;
   return [...kept, { severity: "ok", where: "cluster", what }];
 }
 

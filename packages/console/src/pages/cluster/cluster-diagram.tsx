@@ -7,24 +7,26 @@ import {
   showsGroups,
 } from "@kqueuey/contract";
 import type { ReactNode } from "react";
+import type { FindingsByNode } from "../../api/node-findings.ts";
+import { isNodeProblem } from "../../health/node-health.ts";
 import { bytes, count, plural } from "../../text/format.ts";
 
 /** Draws the leader with a line to each follower. */
-export function ClusterDiagram({ status }: { readonly status: StatusResponse }): ReactNode {
+export function ClusterDiagram({ status, findings }: Omit<NodeCardProps, "node">): ReactNode {
   const leading = leaderOf(status);
   const others = status.nodes.filter((node) => node !== leading);
   return (
     <div className={`picture ${leading === undefined ? "picture--leaderless" : ""}`}>
       {leading !== undefined && (
         <ul className="picture__leader" aria-label="Leader">
-          <NodeCard node={leading} status={status} />
+          <NodeCard node={leading} status={status} findings={findings} />
         </ul>
       )}
       {leading !== undefined && others.length > 0 && <Wires nodes={others} />}
       {others.length > 0 && (
         <ul className="picture__others" aria-label={leading === undefined ? "Nodes" : "Followers"}>
           {others.map((node) => (
-            <NodeCard key={node.id} node={node} status={status} />
+            <NodeCard key={node.id} node={node} status={status} findings={findings} />
           ))}
         </ul>
       )}
@@ -53,9 +55,10 @@ function Wires({ nodes }: { readonly nodes: readonly NodeStatus[] }): ReactNode 
 interface NodeCardProps {
   readonly node: NodeStatus;
   readonly status: StatusResponse;
+  readonly findings: FindingsByNode;
 }
 
-function NodeCard({ node, status }: NodeCardProps): ReactNode {
+function NodeCard({ node, status, findings }: NodeCardProps): ReactNode {
   const leading = leaderOf(status);
   const { id, clientUrl, peerAddress, conditions, diskFreeBytes, healthy, zone } = node;
   const isHere = clientUrl === location.origin;
@@ -65,7 +68,7 @@ function NodeCard({ node, status }: NodeCardProps): ReactNode {
       className={`node ${node === leading ? "node--leader" : ""} ${healthy ? "" : "node--silent"}`}
     >
       <p className="node__name">
-        <span className={`dot dot--${statusColourOf(node)}`} aria-hidden="true" />
+        <span className={`dot dot--${statusColourOf(node, findings)}`} aria-hidden="true" />
         Node {id}
         {node === leading && <span className="tag tag--strong">leader</span>}
         {node.drained && <span className="tag tag--warn">drained</span>}
@@ -109,18 +112,16 @@ export function hostOf(url: string): string {
   return url.replace(/^https?:\/\//, "");
 }
 
-/** Returns the colour of a node's status dot. */
-export function statusColourOf({
-  healthy,
-  drained,
-  conditions,
-}: NodeStatus): "good" | "warn" | "bad" {
+/** Returns the colour of a node's status dot. It is "good" only if the node has been judged. */
+export function statusColourOf(
+  { id, healthy, drained, conditions }: NodeStatus,
+  findings: FindingsByNode,
+): "good" | "warn" | "bad" | "unknown" {
   if (!healthy) return "bad";
-  return conditions.length === 0 && !drained ? "good" : "warn";
+  const own = findings.get(id);
+  if (conditions.length > 0 || drained || own?.some(isNodeProblem) === true) return "warn";
+  return own === undefined ? "unknown" : "good";
 }
-
-/** A lag up to this many entries is normal under load and counts as caught up. */
-const CAUGHT_UP_LAG_MAX = 2_000;
 
 /** Describes a node's state in a few words that stay stable under load. */
 export function stateOf(node: NodeStatus, leading: NodeStatus | undefined): string {
@@ -129,7 +130,5 @@ export function stateOf(node: NodeStatus, leading: NodeStatus | undefined): stri
   if (node === leading) return `applied index ${count(Number(node.appliedIndex))}`;
   if (node.role === "probation") return "lost its data; waiting to be readmitted";
   if (node.role === "candidate") return "candidate in an election";
-  if (leading === undefined) return "waiting for a leader";
-  const behind = Number(leading.appliedIndex - node.appliedIndex);
-  return behind > CAUGHT_UP_LAG_MAX ? `${count(behind)} entries behind` : "in sync";
+  return leading === undefined ? "waiting for a leader" : "in sync";
 }

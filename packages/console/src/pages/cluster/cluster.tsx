@@ -4,6 +4,7 @@ import type { ReactNode } from "react";
 import { useCluster } from "../../api/cluster.ts";
 import { usePolling } from "../../api/live.ts";
 import { listMembers, type MembersResponse, type Member as MemberView } from "../../api/members.ts";
+import { type FindingsByNode, useNodeFindings } from "../../api/node-findings.ts";
 import { Loading, Notices } from "../../components/notice.tsx";
 import { clusterFindings } from "../../health/findings.ts";
 import { Page } from "../page.tsx";
@@ -21,6 +22,7 @@ const MEMBERS_MS = 4_000;
 export function Cluster(): ReactNode {
   const { value: status, problem, refresh, isStale } = useCluster();
   const members = usePolling(listMembers, MEMBERS_MS);
+  const findings = useNodeFindings(isStale ? undefined : status);
   if (status === undefined) {
     return (
       <Page title="Cluster">
@@ -35,12 +37,12 @@ export function Cluster(): ReactNode {
   };
   return (
     <Page title="Cluster">
-      <Notices findings={clusterFindings(status)} />
+      <Notices findings={clusterFindings(status, findings)} />
       <ClusterFacts status={status} members={members.value} isStale={isStale} />
       {showsGroups(status) && <Placement status={status} />}
       <section className="members" aria-label="Members">
         {status.nodes.map((node) => (
-          <Member key={node.id} node={node} status={status}>
+          <Member key={node.id} node={node} status={status} findings={findings}>
             <StopVerdict node={node} status={isStale ? undefined : status} />
             <Actions id={node.id} members={known} onChange={refreshAll} />
           </Member>
@@ -88,20 +90,21 @@ function ManagementHint({
 interface MemberProps {
   readonly node: NodeStatus;
   readonly status: StatusResponse;
+  readonly findings: FindingsByNode;
   readonly children: ReactNode;
 }
 
-function Member({ node, status, children }: MemberProps): ReactNode {
+function Member({ node, status, findings, children }: MemberProps): ReactNode {
   const leader = leaderOf(status);
   return (
     <article className="panel member" aria-labelledby={`node-${node.id}`}>
       <h2 id={`node-${node.id}`}>
-        <span className={`dot dot--${statusColourOf(node)}`} aria-hidden="true" />
+        <span className={`dot dot--${statusColourOf(node, findings)}`} aria-hidden="true" />
         Node {node.id}
         {node === leader && <span className="tag tag--strong">leader</span>}
         {node.drained && <span className="tag tag--warn">drained</span>}
       </h2>
-      <NodeFacts node={node} leading={leader} />
+      <NodeFacts node={node} leading={leader} findings={findings.get(node.id)} />
       {children}
     </article>
   );

@@ -1,5 +1,10 @@
-/** The details of one node on the cluster page: its state, version, disk, certificate and addresses. */
-import { describeCondition, type NodeStatus } from "@kqueuey/contract";
+/** The details of one node on the cluster page: its state, checks, version, disk, certificate and addresses. */
+import {
+  describeCondition,
+  escapeDisplayControls,
+  type Finding,
+  type NodeStatus,
+} from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { Fact } from "../../components/fact.tsx";
 import { bytes, duration } from "../../text/format.ts";
@@ -8,10 +13,12 @@ import { hostOf, stateOf } from "./cluster-diagram.tsx";
 interface NodeFactsProps {
   readonly node: NodeStatus;
   readonly leading: NodeStatus | undefined;
+  /** Undefined while they are unknown. */
+  readonly findings: readonly Finding[] | undefined;
 }
 
 /** Shows what a node reports about itself. An unreachable node reports nothing. */
-export function NodeFacts({ node, leading }: NodeFactsProps): ReactNode {
+export function NodeFacts({ node, leading, findings }: NodeFactsProps): ReactNode {
   const { certificateEndsAtMs, clientUrl, conditions, peerAddress, version, zone } = node;
   return (
     <dl className="facts facts--close">
@@ -25,6 +32,9 @@ export function NodeFacts({ node, leading }: NodeFactsProps): ReactNode {
             {describeCondition(condition).summary}
           </span>
         ))}
+      </Fact>
+      <Fact name="Checks">
+        {findings === undefined ? "unknown" : <Checks findings={findings} />}
       </Fact>
       {zone !== "" && <Fact name="Zone">{zone}</Fact>}
       {version !== "" && <Fact name="Version">{version}</Fact>}
@@ -41,6 +51,26 @@ export function NodeFacts({ node, leading }: NodeFactsProps): ReactNode {
       </Fact>
       <Fact name="Peer address">{peerAddress}</Fact>
     </dl>
+  );
+}
+
+/** Lists a node's problems and notes, and counts the checks that have passed. */
+function Checks({ findings }: { readonly findings: readonly Finding[] }): ReactNode {
+  const passed = findings.filter(({ severity, next }) => severity === "ok" && next === undefined);
+  const [first] = passed;
+  return (
+    <>
+      {first === undefined
+        ? "unknown"
+        : `${passed.length} passed, observed for ${duration(first.evidenceMs)}`}
+      {findings
+        .filter((finding) => !passed.includes(finding))
+        .map(({ severity, what, next }) => (
+          <span key={what} className={`member__condition severity--${severity}`} title={next}>
+            {escapeDisplayControls(what)}
+          </span>
+        ))}
+    </>
   );
 }
 

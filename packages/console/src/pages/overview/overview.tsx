@@ -8,10 +8,12 @@ import type { ReactNode } from "react";
 import { inspectApi, NO_TIMEOUT } from "../../api/clients.ts";
 import { useCluster } from "../../api/cluster.ts";
 import { useStream } from "../../api/live.ts";
+import { type FindingsByNode, useNodeFindings } from "../../api/node-findings.ts";
 import { Link } from "../../components/link.tsx";
 import { Loading, Notices, NoVisibleQueues } from "../../components/notice.tsx";
 import { StatsPanel } from "../../components/stats-panel.tsx";
 import { clusterFindings, spareNodesOf } from "../../health/findings.ts";
+import { areNodesJudged, describeShortEvidence } from "../../health/node-health.ts";
 import { queueNotices, unknownHealthOf, useQueueHealth } from "../../health/queue-health.ts";
 import { useTopicFindings } from "../../health/topic-findings.ts";
 import { ALL_QUEUES, recordSample } from "../../stats/samples.ts";
@@ -28,6 +30,7 @@ export function Overview(): ReactNode {
   const { value: status, problem, isStale } = useCluster();
   const { value: stats } = useStream(watch, read);
   const health = useQueueHealth("");
+  const byNode = useNodeFindings(isStale ? undefined : status);
   if (status === undefined) {
     return (
       <Page title="Overview">
@@ -38,7 +41,7 @@ export function Overview(): ReactNode {
   const seesNoQueues = status.keyScope?.seesQueues === false && !stats?.queueCount;
   return (
     <Page title="Overview">
-      <HealthSummary status={status} isCurrent={!isStale} health={health.value} />
+      <HealthSummary status={status} isCurrent={!isStale} byNode={byNode} health={health.value} />
       {unknownHealthOf(health).map((text) => (
         <p key={text} className="quiet">
           {text}
@@ -60,7 +63,7 @@ export function Overview(): ReactNode {
         />
       )}
       <section className="panel" aria-label="Cluster">
-        <ClusterDiagram status={status} />
+        <ClusterDiagram status={status} findings={byNode} />
       </section>
     </Page>
   );
@@ -82,13 +85,14 @@ interface HealthSummaryProps {
   readonly status: StatusResponse;
   /** False while the status cannot be refreshed, in which case the cluster's health is unknown. */
   readonly isCurrent: boolean;
+  readonly byNode: FindingsByNode;
   /** The verdict on the queues, whose problems do not make the cluster itself unhealthy. */
   readonly health: GetQueueHealthResponse | undefined;
 }
 
 /** Shows one sentence if the cluster is healthy, otherwise its problems, most severe first. */
-function HealthSummary({ status, isCurrent, health }: HealthSummaryProps): ReactNode {
-  const problems = clusterFindings(status);
+function HealthSummary({ status, isCurrent, byNode, health }: HealthSummaryProps): ReactNode {
+  const problems = clusterFindings(status, byNode);
   // Dead letters have a list of their own, and a queue's diagnosis stands for its other findings.
   const diagnoses = health?.findings.filter(({ cause }) => cause !== "") ?? [];
   const shown = queueNotices(diagnoses.slice(0, QUEUE_FINDINGS_SHOWN));
@@ -105,7 +109,9 @@ function HealthSummary({ status, isCurrent, health }: HealthSummaryProps): React
           </span>
         </p>
       )}
-      {isCurrent && problems.length === 0 && <Healthy status={status} />}
+      {isCurrent && problems.length === 0 && areNodesJudged(status, byNode) && (
+        <Healthy status={status} byNode={byNode} />
+      )}
       <Notices findings={[...problems, ...ofTopics.slice(0, TOPIC_FINDINGS_SHOWN), ...shown]} />
       {moreOfTopics > 0 && (
         <p className="quiet">
@@ -123,7 +129,7 @@ function HealthSummary({ status, isCurrent, health }: HealthSummaryProps): React
   );
 }
 
-function Healthy({ status }: { readonly status: StatusResponse }): ReactNode {
+function Healthy({ status, byNode }: Pick<HealthSummaryProps, "status" | "byNode">): ReactNode {
   const { nodes } = status;
   const all =
     nodes.length === 1 ? "The node is reachable" : `All ${count(nodes.length)} nodes are reachable`;
@@ -134,7 +140,8 @@ function Healthy({ status }: { readonly status: StatusResponse }): ReactNode {
       <span className="dot dot--good" aria-hidden="true" />
       <span>
         <strong>The cluster is healthy.</strong> {all}.
-        {spare > 0 && ` It can tolerate the failure of ${any} of them.`}
+        {spare > 0 && ` It can tolerate the failure of ${any} of them.`}{" "}
+        {describeShortEvidence(byNode)}
       </span>
     </p>
   );

@@ -36,7 +36,8 @@ export function createHealthHandlers(
   ]);
 }
 
-function readOnly(respond: (request: PlainRequest) => Promise<PlainResponse>): PlainHandler {
+/** Creates a handler that serves only GET and HEAD. */
+export function readOnly(respond: (request: PlainRequest) => Promise<PlainResponse>): PlainHandler {
   return {
     async handle(request) {
       if (request.method === "GET" || request.method === "HEAD") {

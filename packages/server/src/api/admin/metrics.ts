@@ -2,9 +2,15 @@
  * The Prometheus endpoint, `GET /metrics`. `?queues=N` sets how many of the largest queues get per-queue series, and
  * each `?queue=NAME` adds a queue regardless of its size.
  */
-import { DIAGNOSIS_PREFIX, formatDiagnoses, parseDiagnoses } from "@kqueuey/contract";
+import {
+  DIAGNOSIS_PREFIX,
+  type Diagnosis,
+  formatDiagnoses,
+  parseDiagnoses,
+} from "@kqueuey/contract";
 import type { AccessControl } from "../../auth/access-control.ts";
-import type { PlainHandler, PlainResponse } from "../../http/exchange.ts";
+import type { CallContext } from "../../broker/broker.ts";
+import type { PlainHandler, PlainRequest, PlainResponse } from "../../http/exchange.ts";
 import { plainCredentialsOf } from "../../http/guard.ts";
 import { EXPOSITION_TYPE } from "../../observe/metrics/exposition.ts";
 
@@ -46,23 +52,41 @@ export function hideWorkerNames(
 ): PlainHandler {
   return {
     async handle(request) {
-      const principal = access.identify(plainCredentialsOf(request));
-      const isEncrypted = request.origin.startsWith("https:");
-      const caller = { principal, isEncrypted, from: request.from, signal: request.signal };
+      const caller = callerOf(request, access);
       const response = await handler.handle(request);
       const body = Buffer.isBuffer(response.body) ? response.body : Buffer.from(response.body);
       const start = body.indexOf(`\n${DIAGNOSIS_PREFIX}`) + 1;
       if (start === 0) return response;
-      const visible = parseDiagnoses(body.toString("utf8", start)).map((each) => {
-        const isAllowed =
-          each.worker === undefined ||
-          access.authorize(caller, "listWorkers", each.missingQueue) === undefined;
-        return isAllowed ? each : { ...each, worker: undefined };
-      });
+      const diagnoses = parseDiagnoses(body.toString("utf8", start));
+      const visible = withVisibleWorkers(diagnoses, caller, access);
       const parts = [body.subarray(0, start), Buffer.from(formatDiagnoses(visible))];
       return { ...response, body: Buffer.concat(parts) };
     },
   };
+}
+
+/** Identifies the caller of an HTTP request. */
+export function callerOf(
+  request: PlainRequest,
+  access: Pick<AccessControl, "identify">,
+): CallContext {
+  const principal = access.identify(plainCredentialsOf(request));
+  const isEncrypted = request.origin.startsWith("https:");
+  return { principal, isEncrypted, from: request.from, signal: request.signal };
+}
+
+/** Removes the names of the workers that the caller may not list. */
+export function withVisibleWorkers(
+  diagnoses: readonly Diagnosis[],
+  caller: CallContext,
+  access: Pick<AccessControl, "authorize">,
+): readonly Diagnosis[] {
+  return diagnoses.map((each) => {
+    const isAllowed =
+      each.worker === undefined ||
+      access.authorize(caller, "listWorkers", each.missingQueue) === undefined;
+    return isAllowed ? each : { ...each, worker: undefined };
+  });
 }
 
 function plain(status: number, message: string): PlainResponse {

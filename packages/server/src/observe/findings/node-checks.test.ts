@@ -1,7 +1,9 @@
 /** Tests the thresholds of a node's checks, and that the alert rules agree with them. */
+import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
+import { parse } from "yaml";
 import { Histogram } from "../metrics/histogram.ts";
-import { findingsOf, NODE_CHECKS } from "./node-checks.ts";
+import { findingsOf, LARGEST_PER_FREE_MAX, NODE_CHECKS } from "./node-checks.ts";
 import { loopUtilizationOf, type MemoryFacts, type NodeFacts } from "./node-facts.ts";
 import type { Sample } from "./node-history.ts";
 
@@ -154,4 +156,60 @@ test("the utilization of the event loop covers at least five seconds", () => {
   const now = sample(11_000, { active: 1_100 });
   expect(loopUtilizationOf({ ...HEALTHY, now, past: [sample(0), sample(10_000)] })).toBe(0.1);
   expect(loopUtilizationOf({ ...HEALTHY, now, past: [sample(10_000)] })).toBeUndefined();
+});
+
+const RULES: { groups: { rules: { alert: string; expr: string }[] }[] } = parse(
+  readFileSync(new URL("../../../../../deploy/prometheus/alerts.yaml", import.meta.url), "utf8"),
+);
+const EXPRESSIONS = new Map(
+  RULES.groups.flatMap(({ rules }) =>
+    rules.map(({ alert, expr }) => [alert, expr.trim().replaceAll(/\s+/g, " ")]),
+  ),
+);
+
+/** The checks whose alerts use raw metrics, with the expression that has the check's threshold. */
+const RAW_ALERTS: readonly (readonly [string, string, (threshold: number) => string])[] = [
+  [
+    "disk.low",
+    "KQueueyDiskFillsUp",
+    (bytes) =>
+      `kqueuey_disk_free_bytes < ${bytes / GIB} * 2^30 or kqueuey_disk_free_bytes < max without (kind, name) (kqueuey_largest_stored_bytes) / ${LARGEST_PER_FREE_MAX} or predict_linear(kqueuey_disk_free_bytes[1h], 4 * 3600) < 0`,
+  ],
+  [
+    "memory.high",
+    "KQueueyMemoryShort",
+    (part) => `process_resident_memory_bytes{job="kqueuey"} > ${part} * kqueuey_memory_limit_bytes`,
+  ],
+  [
+    "heap.high",
+    "KQueueyHeapHigh",
+    (part) => `kqueuey_heap_used_bytes > ${part} * kqueuey_heap_limit_bytes`,
+  ],
+  [
+    "budget.high",
+    "KQueueyJobMemoryHigh",
+    (part) => `kqueuey_job_memory_bytes > ${part} * kqueuey_job_memory_limit_bytes`,
+  ],
+  [
+    "memory.overcommitted",
+    "KQueueyMemoryLimitLow",
+    () =>
+      "kqueuey_memory_limit_bytes < kqueuey_memory_budget_bytes or kqueuey_memory_limit_bytes < kqueuey_heap_limit_bytes",
+  ],
+];
+
+test.each(RAW_ALERTS)("%s has the threshold of the alert %s", (kind, alert, expression) => {
+  expect(EXPRESSIONS.get(alert)).toBe(expression(NODE_CHECKS[kind]?.threshold ?? Number.NaN));
+});
+
+test("every check has exactly one alert, and the alerts name only existing checks", () => {
+  const named = [...EXPRESSIONS.values()].flatMap(
+    (expr) => /\bkqueuey_finding\{finding=~?"([^"]+)"/.exec(expr)?.[1]?.split("|") ?? [],
+  );
+  // KQueueyCallsFail counts the failing calls, KQueueyJobMemoryHigh covers the backlogs, and corruption that the node
+  // cannot repair is a condition.
+  const indirect = ["calls.failing", "backlogs.large", "scrub.corruption"];
+  expect([...named, ...RAW_ALERTS.map(([kind]) => kind), ...indirect].sort()).toEqual(
+    Object.keys(NODE_CHECKS).sort(),
+  );
 });
