@@ -167,7 +167,7 @@ export function describeTolerance(failures: number): string {
   return `tolerates ${failures} node ${failures === 1 ? "failure" : "failures"}`;
 }
 
-/** Explains why a cluster of two nodes tolerates no failure, however healthy it is. Returns undefined for other sizes. */
+/** Explains why a cluster of two nodes tolerates no failure, however healthy it is. Undefined for other sizes. */
 export function explainTwoNodes({
   nodes,
 }: {
