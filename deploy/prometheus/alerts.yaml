@@ -83,7 +83,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} reports the condition {{ $labels.condition }}."
-          description: See docs/operate/troubleshooting.md for the meaning and remedy of each condition.
+          description: See docs/specification/diagnoses.md for the meaning and remedy of each condition.
       - alert: KQueueyNodeNotJudged
         expr: up{job="kqueuey"} == 1 unless ignoring (finding, peer, group, kind) kqueuey_finding
         for: 15m

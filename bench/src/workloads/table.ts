@@ -18,7 +18,7 @@ const MEMORY = { residentMiB: "Memory of the largest server, MiB" };
 const TOTAL_MEMORY = { anonymousMiB: "Memory of all servers, MiB" };
 const QUOTA = { throttledPercent: "Periods at the quota, %", loadPercent: "Load process busy, %" };
 
-/** All workloads, in the order in which they run and in which docs/benchmarks.md shows them. */
+/** All workloads, in the order in which they run and in which bench/RESULTS.md shows them. */
 export const WORKLOADS: readonly Workload[] = [
   {
     name: "fleet",

@@ -1,6 +1,6 @@
 /**
  * The conditions that a running node can report, each with its severity and remedy. `kqueuey doctor` and the console
- * both read this table, so they always agree. docs/operate/troubleshooting.md describes each condition in more detail.
+ * both read this table, so they always agree. docs/specification/diagnoses.md describes each condition in more detail.
  */
 
 /**

@@ -1,6 +1,6 @@
 /** The event that says why a receive returned no messages. The host writes it to the log output at the debug level. */
 
-/** Why a receive returned no messages. Operators see these values, which docs/operate/troubleshooting.md lists. */
+/** Why a receive returned no messages. Operators see these values, which docs/specification/diagnoses.md lists. */
 export type EmptyReason =
   | "no-messages"
   | "paused"

@@ -1,4 +1,4 @@
-/** Tests how conditions are logged, and that the troubleshooting page covers each one. */
+/** Tests how conditions are logged, and that the specification covers each one. */
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { CONDITION_NAMES, Conditions, LOG_BLOCKED } from "./conditions.ts";
@@ -74,9 +74,9 @@ test("a reminder shows the current fields, not the initial ones", () => {
   ]);
 });
 
-test("the troubleshooting page has an entry for every condition", () => {
+test("the specification has an entry for every condition", () => {
   const page = readFileSync(
-    new URL("../../../../docs/operate/troubleshooting.md", import.meta.url),
+    new URL("../../../../docs/specification/diagnoses.md", import.meta.url),
     "utf8",
   );
   for (const name of [LOG_BLOCKED, ...CONDITION_NAMES]) expect(page).toContain(`| \`${name}\` |`);

@@ -1,7 +1,7 @@
 /**
  * Tracks node conditions: non-fatal problems such as a full disk or rejected connections. A condition is logged when it
  * begins, every ten minutes while it lasts, and when it ends, however often it recurs in between. While a condition is
- * active, `/readyz` and `kqueuey cluster status` show its name. docs/operate/troubleshooting.md says what to do about
+ * active, `/readyz` and `kqueuey cluster status` show its name. docs/specification/diagnoses.md says what to do about
  * each condition.
  */
 import type { LogFields, Logger } from "./log.ts";

@@ -330,8 +330,8 @@ test("doctor counts a node that is down once", async () => {
   expect((await t.run("doctor", "--endpoint", url)).out).toMatch(/\n1 problem found\n$/);
 });
 
-test("NODE_CONDITIONS has exactly the conditions that the troubleshooting guide lists", () => {
-  const path = new URL("../../../../../docs/operate/troubleshooting.md", import.meta.url);
+test("NODE_CONDITIONS has exactly the conditions that the specification lists", () => {
+  const path = new URL("../../../../../docs/specification/diagnoses.md", import.meta.url);
   const section =
     readFileSync(path, "utf8")
       .split(/\n## .*conditions\n/i)[1]
