@@ -9,7 +9,7 @@ import { Program } from "../harness/node-process.ts";
 import { listAt, numberAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
 import { expectLowestLevel } from "../versions/cluster-checks.ts";
-import { LOWEST_LEVEL, levelOf } from "../versions/releases.ts";
+import { LOWEST_LEVEL } from "../versions/releases.ts";
 import { checkContents, checkRestoredContents, notesOf } from "./contents.ts";
 import {
   BACKUP_FILE,
@@ -25,9 +25,10 @@ import { DAY_MS } from "./features/feature.ts";
 import { checkArrivals } from "./features/transit.ts";
 import { type Fixture, prepareFixture } from "./recorded-cluster.ts";
 import { clockOf, setClock } from "./shifted-clock.ts";
+import { levelOfFixture, testedFixtures } from "./tested-fixtures.ts";
 
 describe("disk format compatibility", () => {
-  const files = readdirSync(DATA_FOLDER);
+  const files = testedFixtures(DATA_FOLDER);
   expect(files.length).toBeGreaterThan(0);
 
   test.each(files)("the data in fixture %s is read completely and unchanged", async (file) => {
@@ -40,18 +41,21 @@ describe("disk format compatibility", () => {
     else await checkContents({ client, url: cluster.url(1) }, notesOf(notes));
   });
 
-  test.each(readdirSync(BACKUP_FOLDER))("the backup %s restores all its messages", async (file) => {
-    const { cluster, notes } = await prepareFixture(new URL(file, BACKUP_FOLDER), 1);
-    await restore(cluster, BACKUP_FILE);
-    cluster.startAll();
-    await expectLevel(cluster, file);
-    await using client = createClient({ endpoints: cluster.endpoints });
-    const features = listAt(notes, "features");
-    if (features.length > 0) await checkFeatures({ client, url: cluster.url(1) }, features, true);
-    else await checkRestoredContents({ client, url: cluster.url(1) }, notesOf(notes));
-  });
+  test.each(testedFixtures(BACKUP_FOLDER))(
+    "the backup %s restores all its messages",
+    async (file) => {
+      const { cluster, notes } = await prepareFixture(new URL(file, BACKUP_FOLDER), 1);
+      await restore(cluster, BACKUP_FILE);
+      cluster.startAll();
+      await expectLevel(cluster, file);
+      await using client = createClient({ endpoints: cluster.endpoints });
+      const features = listAt(notes, "features");
+      if (features.length > 0) await checkFeatures({ client, url: cluster.url(1) }, features, true);
+      else await checkRestoredContents({ client, url: cluster.url(1) }, notesOf(notes));
+    },
+  );
 
-  test.each(readdirSync(RESTORED_FOLDER))(
+  test.each(testedFixtures(RESTORED_FOLDER))(
     "the restored directory %s starts with its messages",
     async (file) => {
       const { cluster, notes } = await startFixture(new URL(file, RESTORED_FOLDER), 1);
@@ -66,7 +70,7 @@ describe("disk format compatibility", () => {
   );
 });
 
-describe.each(readdirSync(OPERATIONS_FOLDER))("the fixture %s", (file) => {
+describe.each(testedFixtures(OPERATIONS_FOLDER))("the fixture %s", (file) => {
   test("a node keeps its access keys, and recognises the repository's backups as its own", async () => {
     const { cluster, notes } = await prepareFixture(new URL(file, OPERATIONS_FOLDER), 1);
     const repository = join(cluster.folder, REPOSITORY);
@@ -126,8 +130,7 @@ async function startFixture(file: URL, defaultNodes: number): Promise<Fixture> {
 
 /** Expects that a fixture keeps its feature level, unless it must be migrated to the lowest level that is served. */
 async function expectLevel(cluster: Cluster, fileName: string): Promise<void> {
-  const [release = ""] = fileName.split(/-|\.br$/);
-  const recorded = levelOf(release);
+  const recorded = levelOfFixture(fileName);
   if (recorded <= LOWEST_LEVEL) return await expectLowestLevel(cluster);
   await cluster.leader();
   for (const id of cluster.running) {

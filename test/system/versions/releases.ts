@@ -2,8 +2,8 @@
  * Lists the earlier releases, and chooses those that one run of the tests starts. The gate starts a fixed number, so a
  * release does not make it longer, and `npm run test:full` sets `ALL_RELEASES=1` to start all of them.
  *
- * The stored formats of all releases are always tested, in ../formats. Rolling upgrades and clients are supported, and
- * tested, only from the previous release.
+ * The stored formats of all feature levels are always tested, in ../formats. Rolling upgrades and clients are
+ * supported, and tested, only from the previous release.
  */
 import { LEVEL_MAX, LEVEL_MIN, lastReleaseOf } from "@kqueuey/sim";
 import type { Release } from "./earlier-program.ts";
