@@ -13,14 +13,18 @@ const dev = { resolve: { conditions: ["dev"] }, ssr: { resolve: { conditions: ["
 /** The folders whose tests import the sources. The suffix of a file decides which project runs it. */
 const SOURCE_FOLDERS =
   "{packages/*/{src,test,planted},test/*/src,scripts,examples/*/src,bench/src}";
-const SUFFIXES = ["slow", "script", "mock", "property", "campaign", "extended"] as const;
+const SUFFIXES = ["slow", "mock", "property", "campaign", "extended"] as const;
 const withSuffix = (suffix: (typeof SUFFIXES)[number]): string =>
   `${SOURCE_FOLDERS}/**/*.${suffix}.test.ts`;
 
-/** The slowest files. If they started last, they would run alone while the other cores are idle. */
+/**
+ * The slowest files. If they started last, they would run alone while the other cores are idle. Keep the files of one
+ * project together, because Vitest replaces a worker, with its loaded modules, when the next file has another project.
+ */
 const LONGEST = [
   SMOKE_TEST,
   "packages/stack/test/endings/endings.test.ts",
+  "/quick-seed.test.ts",
   "packages/sim/test/disks/uneven-disks.extended.test.ts",
   "packages/server/src/api/sqs/cluster-conformance.extended.test.ts",
   "packages/sim/src/run.property.campaign.test.ts",
@@ -59,13 +63,15 @@ class LongestFirst extends BaseSequencer {
  */
 const V8_SETTINGS = ["--min-semi-space-size=64", "--max-semi-space-size=64", ...V8_FLAGS];
 
+const LOADER = new URL("scripts/typescript-loader.mjs", import.meta.url).href;
+
 /**
- * Lets Node load the modules itself, through tsx. Vite's module runner turns every use of an import into a call, which
- * makes hot code two to three times slower.
+ * Lets Node load the modules itself. Vite's module runner turns every use of an import into a call, which makes hot
+ * code two to three times slower.
  */
 const NATIVE = {
   experimental: { viteModuleRunner: false, nodeLoader: false },
-  execArgv: [...V8_SETTINGS, "--conditions=dev", "--import", "tsx"],
+  execArgv: [...V8_SETTINGS, "--conditions=dev", "--import", LOADER],
   setupFiles: ["scripts/property-seed.ts", "scripts/writer-ranges.ts"],
   // Like the timeouts of tests, this one catches hangs and must hold on a busy machine.
   hookTimeout: 180_000,
@@ -120,7 +126,6 @@ export default defineConfig({
       },
       { ...dev, test: { name: "smoke", ...UNIT, include: [SMOKE_TEST] } },
       { ...dev, test: { name: "slow-unit", ...UNIT, include: [withSuffix("slow")] } },
-      { ...dev, test: { name: "script", ...UNIT, include: [withSuffix("script")] } },
       {
         ...dev,
         test: {

@@ -33,7 +33,6 @@ export type TestKind =
   | "unit"
   | "smoke"
   | "slow-unit"
-  | "script"
   | "mock"
   | "property"
   | "campaign"

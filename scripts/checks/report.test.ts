@@ -82,7 +82,7 @@ describe("test reports", () => {
   });
 
   test("the project of a file is derived from its path", () => {
-    expect(kindOf("/r/packages/raft/src/elections.script.test.ts")).toBe("script");
+    expect(kindOf("/r/packages/raft/src/elections.script.test.ts")).toBe("unit");
     expect(kindOf("/r/packages/raft/src/safety.property.test.ts")).toBe("property");
     expect(kindOf("/r/test/system/cluster/smoke.test.ts")).toBe("smoke");
     expect(kindOf("/r/packages/replica/src/budgets/memory-budget.slow.test.ts")).toBe("slow-unit");

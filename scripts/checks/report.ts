@@ -75,7 +75,6 @@ export function slowestOf(files: readonly TimedFile[]): TimedFile[] {
 /** The kind of a test file by the word before ".test.ts". */
 const KINDS_BY_SUFFIX: ReadonlyMap<string | undefined, TestKind> = new Map([
   ["slow", "slow-unit"],
-  ["script", "script"],
   ["mock", "mock"],
   ["property", "property"],
   ["campaign", "campaign"],

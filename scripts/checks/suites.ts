@@ -124,14 +124,9 @@ export function suites(
     };
   };
   const slowKinds = ["slow-unit", "mock", "property"] as const;
-  const quick = [
-    vitest("quick unit, script and cluster smoke tests", "unit", "script", "smoke"),
-    // These are the first seeds with data groups, job control and topics, and with three nodes.
-    simulation("engine", 4, 4),
-    simulation("stack", 3, 3),
-  ];
+  const quick = [vitest("quick unit, script and cluster smoke tests", "unit", "smoke")];
   const slow = vitest("slow unit and property tests", ...slowKinds);
-  const inProcess = vitest("unit, script and property tests", "unit", "script", ...slowKinds);
+  const inProcess = vitest("unit, script and property tests", "unit", ...slowKinds);
   const system = vitest("core system tests", "system");
   const campaigns = vitest("campaigns", "campaign");
   const boundaries = vitest("boundary tests", "boundary");
@@ -183,8 +178,7 @@ function simulation(
   ...flags: readonly string[]
 ): Check {
   const seeds = ["--first", String(first), "--seeds", String(last - first + 1)];
-  const range = first === last ? `seed ${first}` : `seeds ${first} to ${last}`;
-  return check(`${simulator} simulation, ${range}`, [
+  return check(`${simulator} simulation, seeds ${first} to ${last}`, [
     ...TSX,
     SIMULATORS[simulator],
     ...seeds,
