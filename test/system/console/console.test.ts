@@ -218,9 +218,8 @@ describe("the console", () => {
       .poll(() => page.getByRole("main").textContent())
       .toContain("The cluster is healthy.");
     expect(errors).toEqual([]);
-    // The node pushes changes, so the page must poll only for its rankings by failures and dead letters.
-    const polls = requested.filter((call) => /\/(Status|ListQueueStats) /.test(call));
-    expect(polls.filter((call) => !/"sort":"failed"|"search":"\.dead"/.test(call))).toEqual([]);
+    // The node pushes changes, so the page must poll only for the health of the queues.
+    expect(requested.filter((call) => /\/(Status|ListQueueStats) /.test(call))).toEqual([]);
     await Promise.all([page.context().close(), other.page.context().close()]);
   });
 

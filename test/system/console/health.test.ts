@@ -2,7 +2,7 @@
 import type { Browser, Page } from "playwright-core";
 import { afterAll, beforeAll, beforeEach, expect, onTestFinished, test } from "vitest";
 import { type Cluster, createCluster } from "../harness/cluster.ts";
-import { call, listAt, textAt } from "../harness/rpc.ts";
+import { at, call, listAt, textAt } from "../harness/rpc.ts";
 import { until } from "../harness/until.ts";
 import { browserPath, NO_BROWSER, openBrowser, visit } from "./browser.ts";
 
@@ -31,8 +31,14 @@ test("the Workers page does not say that there are none while a job is in flight
   await createQueue("held", [{ text: "job" }]);
   await receive("held", 1);
   for (const node of NODES) {
-    await api("AdminService/DrainMember", { node });
-    await api("AdminService/DrainMember", { node, undo: true });
+    // A drain moves the leaders, so a call may have to be repeated.
+    const drain = (undo: boolean) =>
+      until(() => api("AdminService/DrainMember", { node, undo }), {
+        what: `node ${node} to change`,
+      });
+    await drain(false);
+    await until(async () => !(await leaders()).includes(node), { what: "the leaders to move" });
+    await drain(true);
     await awaitReady(node);
   }
   const page = await open("/workers");
@@ -76,6 +82,12 @@ test("110 empty queues do not hide a queue that is full of delayed messages", as
 
 function awaitReady(id: number): Promise<unknown> {
   return until(() => cluster.ready(id), { what: `node ${id} to be ready` });
+}
+
+async function leaders(): Promise<readonly unknown[]> {
+  return listAt(await api("ClusterService/Status", {}), "groups").map((group) =>
+    at(group, "leader"),
+  );
 }
 
 function api(method: string, request: unknown): Promise<unknown> {
