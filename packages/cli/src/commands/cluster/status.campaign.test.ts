@@ -24,6 +24,14 @@ test("cluster status prints a table on a terminal", async () => {
   );
 });
 
+test("cluster status says why two healthy nodes tolerate no failure", async () => {
+  const t = setUp();
+  t.spy.stubStatus([NODE, NODE], { leader: 3, failuresTolerated: 0 });
+  expect((await t.run("cluster", "status")).out).toMatch(
+    /no node failure, because .* needs both.* third node/,
+  );
+});
+
 test("cluster status marks a drained node", async () => {
   const t = setUp();
   t.spy.stubStatus([{ ...NODE, drained: true }], { leader: 2 });
