@@ -3,6 +3,7 @@ import {
   type ConditionSeverity,
   dataGroupsOf,
   describeCondition,
+  escapeDisplayControls,
   groupProblems,
   hasLostAllQueues,
   type NodeStatus,
@@ -12,7 +13,7 @@ import {
 import type { FindingsByNode } from "../api/node-findings.ts";
 import type { Route } from "../routes.ts";
 import { plural, sentence } from "../text/format.ts";
-import { nodeProblems } from "./node-health.ts";
+import { isNodeProblem } from "./node-health.ts";
 
 /** The severity of a problem, or `info` for a note that needs no action. */
 type Severity = ConditionSeverity | "info";
@@ -156,6 +157,17 @@ function unreachableFinding({ id }: NodeStatus, status: StatusResponse, spare: n
 function drainFinding({ id }: NodeStatus): Finding {
   const advice = `Clients are routed to the other nodes until you run kqueuey cluster drain ${id} --undo.`;
   return { severity: "warning", title: `Node ${id} is drained`, advice, route: CLUSTER };
+}
+
+function nodeProblems(byNode: FindingsByNode): readonly Finding[] {
+  return [...byNode].flatMap(([id, findings]) =>
+    findings.filter(isNodeProblem).map(({ severity, what, next = "" }) => ({
+      severity: severity === "critical" ? severity : "warning",
+      title: escapeDisplayControls(`Node ${id}: ${what}`),
+      advice: sentence(next),
+      route: { page: "cluster" },
+    })),
+  );
 }
 
 function conditionFindings({ id, conditions }: NodeStatus): readonly Finding[] {

@@ -1,29 +1,11 @@
-/** Turns the findings of the nodes into the console's notices, and says how far they support an all-clear. */
-import {
-  escapeDisplayControls,
-  FULL_EVIDENCE_MS,
-  type Finding as ServerFinding,
-  type StatusResponse,
-} from "@kqueuey/contract";
+/** Says how far the findings of the nodes support an all-clear. */
+import { type Finding, FULL_EVIDENCE_MS, type StatusResponse } from "@kqueuey/contract";
 import type { FindingsByNode } from "../api/node-findings.ts";
-import { duration, sentence } from "../text/format.ts";
-import type { Finding } from "./findings.ts";
+import { duration } from "../text/format.ts";
 
 /** Returns true for a problem of a node itself. Those of queues do not make the cluster unhealthy. */
-export function isNodeProblem({ severity, subject }: ServerFinding): boolean {
+export function isNodeProblem({ severity, subject }: Finding): boolean {
   return severity !== "ok" && subject !== "queues";
-}
-
-/** Returns the problems of all nodes. */
-export function nodeProblems(byNode: FindingsByNode): readonly Finding[] {
-  return [...byNode].flatMap(([id, findings]) =>
-    findings.filter(isNodeProblem).map(({ severity, what, next = "" }) => ({
-      severity: severity === "critical" ? severity : "warning",
-      title: escapeDisplayControls(`Node ${id}: ${what}`),
-      advice: sentence(next),
-      route: { page: "cluster" },
-    })),
-  );
 }
 
 /** Returns true once every reachable node has an entry. Until then, the cluster must not be called healthy. */
