@@ -157,9 +157,9 @@ const CASES: readonly (readonly [call: string, make: () => unknown, expected: st
     "retry has no option first",
   ],
   [
-    "peekMessages with the native API's name for a state",
-    () => client.peekMessages("q", js({ state: "ready" })),
-    'state is "ready"',
+    "peekMessages with an unknown state",
+    () => client.peekMessages("q", js({ state: "running" })),
+    'state is "running"',
   ],
   ["listQueues", () => client.listQueues(js({ prefix: 5 })), "prefix is 5; it must be a string"],
   ["cancelRedrive", () => client.cancelRedrive("q", js(undefined)), "taskId is undefined"],
