@@ -34,6 +34,7 @@ const PAGES = [
 const OPERATOR_FILES = {
   "CHANGELOG.md": "CHANGELOG.md",
   "UPGRADE-FROM-1.3.md": "UPGRADE-FROM-1.3.md",
+  "bench/RESULTS.md": "bench/RESULTS.md",
   deploy: "deploy",
   docs: "docs",
   proto: "packages/contract/proto",
