@@ -138,11 +138,10 @@ export class SendWindow {
   confirm(ticket: WindowTicket): void {
     // This response may end a silence, which must have its effect first.
     this.#state = this.state;
-    const hasBacklog = this.#waiting.size > 0;
-    if (hasBacklog) this.record("backlog");
-    const growth = this.#state.kind === "open" ? "quick" : "slow";
-    const nowMs = this.#timers.nowMs();
-    this.#size.recordResponse(ticket, nowMs, this.#sentBytes, hasBacklog ? growth : "none");
+    const hasWaitingRequests = this.#waiting.size > 0;
+    if (hasWaitingRequests) this.record("backlog");
+    const use = { state: this.#state, sentBytes: this.#sentBytes, hasWaitingRequests };
+    this.#size.recordResponse(ticket, this.#timers.nowMs(), use);
   }
 
   /** Records that the call of a request has timed out. */

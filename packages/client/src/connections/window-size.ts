@@ -5,8 +5,11 @@
  *
  * A node *shares writes* if it has recently confirmed two requests together. A request that arrives during a write then
  * waits for that write however small the window is, so the window tolerates longer responses. If the node confirms one
- * request at a time instead, as it does behind a slow link, a larger window would gain nothing.
+ * request at a time instead, as it does behind a slow link, a larger window would gain nothing. A node that is
+ * short of CPU time also confirms requests together, and a larger window only delays its other clients. The tolerance
+ * therefore ends in an overload.
  */
+import type { OverloadState } from "./overload-state.ts";
 
 /** The last request that starts may exceed the window. */
 const WINDOW_BYTES = { min: 2 ** 18, first: 4 * 2 ** 20, max: 64 * 2 ** 20 };
@@ -30,6 +33,8 @@ const SHARED_WRITE = {
   /** Meanwhile this replaces `QUEUEING_MS_MAX`, if it is longer. */
   queueing: 2,
 };
+/** This bounds that tolerance, because a pause of the node can inflate the response time without load. */
+const SHARED_WRITE_QUEUEING_MS_MAX = 1_000;
 /** Each response lowers the recent response time to no less than this share. */
 const RESPONSE_TIME_DECAY = 0.98;
 /** A response is overdue after this multiple of the recent response time, plus the margin. */
@@ -45,8 +50,13 @@ export interface SentRequest {
   readonly showsUnloadedTime: boolean;
 }
 
-/** How the window may grow after a timely response. */
-export type Growth = "none" | "slow" | "quick";
+/** How a window is used when a response arrives. */
+export interface WindowUse {
+  readonly state: OverloadState;
+  /** The size of all unanswered requests, including the one that is being answered. */
+  readonly sentBytes: number;
+  readonly hasWaitingRequests: boolean;
+}
 
 /** The size of one window, and the response times from which it follows. */
 export class WindowSize {
@@ -79,11 +89,12 @@ export class WindowSize {
     return nowMs - this.#confirmedMs > this.overdueAfterMs;
   }
 
-  /** Records a confirmation. `sentBytes` is the size of all unanswered requests, including this one. */
-  recordResponse(request: SentRequest, nowMs: number, sentBytes: number, growth: Growth): void {
+  /** Records that the node has confirmed a request. */
+  recordResponse(request: SentRequest, nowMs: number, use: WindowUse): void {
     const { bytes, sentMs, overdueAtMs, showsUnloadedTime } = request;
     const tookMs = nowMs - sentMs;
-    if (nowMs - this.#confirmedMs < SHARED_WRITE.gap * this.#unloadedResponseMs)
+    if (use.state.kind === "overloaded") this.#sharedWriteMs = Number.NEGATIVE_INFINITY;
+    else if (nowMs - this.#confirmedMs < SHARED_WRITE.gap * this.#unloadedResponseMs)
       this.#sharedWriteMs = nowMs;
     this.#confirmedMs = nowMs;
     // The length of an outage says nothing about the node's speed.
@@ -91,9 +102,9 @@ export class WindowSize {
     this.#responseMs = Math.max(cappedMs, this.#responseMs * RESPONSE_TIME_DECAY);
     if (showsUnloadedTime || tookMs < this.#unloadedResponseMs) this.#unloadedResponseMs = tookMs;
     if (tookMs > this.#responseMsMax(nowMs)) {
-      this.#resize(Math.min(this.#bytes, sentBytes) - bytes * STEP_SHARE.shrinkage);
-    } else if (growth !== "none") {
-      const share = growth === "slow" ? STEP_SHARE.slowGrowth : STEP_SHARE.growth;
+      this.#resize(Math.min(this.#bytes, use.sentBytes) - bytes * STEP_SHARE.shrinkage);
+    } else if (use.hasWaitingRequests) {
+      const share = use.state.kind === "open" ? STEP_SHARE.growth : STEP_SHARE.slowGrowth;
       this.#resize(this.#bytes + bytes * share);
     }
   }
@@ -113,7 +124,8 @@ export class WindowSize {
     const unloadedMs = this.#unloadedResponseMs;
     const sharesWrites = nowMs - this.#sharedWriteMs < SHARED_WRITE.memory * unloadedMs;
     const sharedWriteMs = sharesWrites ? SHARED_WRITE.queueing * unloadedMs : 0;
-    return unloadedMs + Math.max(QUEUEING_MS_MAX, sharedWriteMs);
+    const toleratedMs = Math.min(sharedWriteMs, SHARED_WRITE_QUEUEING_MS_MAX);
+    return unloadedMs + Math.max(QUEUEING_MS_MAX, toleratedMs);
   }
 
   #resize(bytes: number): void {
