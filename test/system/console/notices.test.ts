@@ -117,6 +117,24 @@ test("the native API accepts the word with which the console names the state `re
   await page.locator("summary").getByText("available", { exact: true }).waitFor();
 });
 
+test("a group whose first message was postponed is listed as blocked, unlike one behind an available message", async () => {
+  const queue = "ordered.fifo";
+  const fifo = { contentBasedDeduplication: true, deduplicationScope: "queue" } as const;
+  await client.createQueue(queue, { attributes: { fifo } });
+  const ordered = client.queue(queue);
+  await ordered.send({ body: "postponed", groupId: "ada" });
+  const [message] = await ordered.receive();
+  const entry = { receiptHandle: message?.receiptHandle, postpone: true, delayMs: 600_000 };
+  await call(url, "QueueService/Release", { queue, entries: [entry] });
+  await ordered.send({ body: "available", groupId: "bob" });
+  await client.setQueueAttributes(queue, { delayMs: 600_000 });
+  await ordered.send({ body: "delayed", groupId: "bob" });
+  const page = await open(`/queues/${queue}`);
+  await page.getByText("Show the messages that block groups").click();
+  await page.locator(".blocked .panel__foot").waitFor();
+  expect(await page.locator(".blocked li a").allTextContents()).toEqual(["ada"]);
+});
+
 test("a paused schedule on a later page is named", async () => {
   const queue = "timed";
   await client.createQueue(queue);

@@ -39,7 +39,7 @@ function Blockers({ queue }: { readonly queue: string }): ReactNode {
       </ul>
       <p className="quiet panel__foot">
         {blockers.length === 0
-          ? `No message is in flight, and none of the oldest ${MESSAGES_PER_STATE} delayed messages is due for a retry.`
+          ? `No message is in flight, and none of the oldest ${MESSAGES_PER_STATE} delayed messages waits for a retry or was postponed.`
           : `A group waits while its first message is in flight or delayed. Up to ${GROUPS_SHOWN} groups are listed, starting with the oldest message.`}
       </p>
     </>
@@ -55,11 +55,28 @@ async function loadBlockers(queue: string, signal: AbortSignal): Promise<readonl
       ),
     ),
   );
-  // A delayed message that was never received need not be the first of its group.
-  const received = pages.flatMap(({ messages }) => messages).filter((one) => one.receiveCount > 0);
+  const messages = pages.flatMap((page) => page.messages);
   const firstByGroup = new Map<string | undefined, PeekedMessage>();
-  for (const message of received.toSorted((a, b) => Number(a.sequence - b.sequence))) {
+  for (const message of messages.toSorted((a, b) => Number(a.sequence - b.sequence))) {
     if (!firstByGroup.has(message.groupId)) firstByGroup.set(message.groupId, message);
   }
-  return [...firstByGroup.values()].slice(0, GROUPS_SHOWN);
+  const candidates = [...firstByGroup.values()];
+  const postponed = await findPostponed(queue, candidates, signal);
+  // A message that only waits for the queue's delay need not be the first of its group.
+  return candidates
+    .filter((message) => message.receiveCount > 0 || postponed.has(message))
+    .slice(0, GROUPS_SHOWN);
+}
+
+/** Finds the oldest messages that were postponed before their first attempt. A peek does not report postponements. */
+async function findPostponed(
+  queue: string,
+  messages: readonly PeekedMessage[],
+  signal: AbortSignal,
+): Promise<ReadonlySet<PeekedMessage>> {
+  const unattempted = messages.filter((each) => each.receiveCount === 0).slice(0, GROUPS_SHOWN);
+  const explanations = await Promise.all(
+    unattempted.map(({ messageId }) => inspectApi.explainMessage({ queue, messageId }, { signal })),
+  );
+  return new Set(unattempted.filter((_, at) => explanations[at]?.postponements !== undefined));
 }
