@@ -290,7 +290,7 @@ export type PeekedMessage = Message<"kqueuey.v1.PeekedMessage"> & {
   sentAtMs: bigint;
 
   /**
-   * The start of the first attempt. Absent if no receive has used an attempt, as a postponed one does not.
+   * The start of the first attempt. Absent if there was none. A postponed delivery is not an attempt.
    */
   firstReceivedAtMs?: bigint | undefined;
 
