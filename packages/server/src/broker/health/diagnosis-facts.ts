@@ -7,6 +7,8 @@ import type { HostWork, QueueWork, QueueWorker } from "../worker-api.ts";
 export interface DiagnosedStats extends QueueStats {
   /** Set if the queue stores the dead letters of other queues or of subscriptions. */
   readonly isDeadLetterQueue?: boolean;
+  /** Set instead if its first message is an ordinary job. It then needs a worker, but may also hold dead letters. */
+  readonly isMixed?: boolean;
   /** For how long the queue's newest leader has seen its workers. A node of release 2.0.0 does not report it. */
   readonly ledMs?: number | undefined;
 }
@@ -104,4 +106,9 @@ export function countMessages({ available, inFlight, delayed }: DiagnosedStats):
  */
 export function countRetries({ failedMessages = 0, inFlight, delayed }: DiagnosedStats): number {
   return Math.max(0, Math.min(delayed, failedMessages - inFlight));
+}
+
+/** Whether the queue stores dead letters and is not empty. */
+export function holdsDeadLetters(stats: DiagnosedStats): boolean {
+  return (stats.isDeadLetterQueue === true || stats.isMixed === true) && countMessages(stats) > 0;
 }

@@ -148,3 +148,18 @@ test("concurrent callers share one check, and no check runs while nobody asks", 
   bench.cluster.advance(60_000);
   expect(queries()).toBe(2 * cost);
 });
+
+test("a message that was sent to a dead-letter queue does not hide the dead letters behind it", async () => {
+  const bench = new HealthBench();
+  await bench.create("store");
+  await bench.create("q", { deadLetter: { queue: "store", maximumReceives: 1 } });
+  await bench.sendOne("store", "sent directly");
+  await bench.deadLetter("q", "letter");
+  bench.cluster.advance(70_000);
+  const health = await bench.health();
+  expect(health.queuesByKind).toMatchObject({ dead_letters: ["store"], no_worker: ["store"] });
+  expect(namesOf(health.deadLetters)).toEqual(["store"]);
+  expect(health.findings.map(({ severity }) => severity)).toEqual(["ok", "ok"]);
+  const access = { sees: (queue: string) => queue === "store", mayInspect: () => false };
+  expect(namesOf((await bench.health(access)).deadLetters)).toEqual([]);
+});

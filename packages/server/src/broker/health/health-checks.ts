@@ -150,7 +150,9 @@ export class HealthChecks implements HealthApi {
     const messages = pages.flatMap((page) => page.messages);
     const first = readsFirstMessage ? messages[0] : undefined;
     if (first !== undefined) {
-      draft.stats = { ...draft.stats, ...classify(first) };
+      const purpose = classify(first);
+      const isMixed = draft.stats.isDeadLetterQueue === true && !purpose.isDeadLetterQueue;
+      draft.stats = { ...draft.stats, ...purpose, isMixed };
       draft.firstSource = first.deadLetterSource;
     }
     draft.diagnoses = diagnoseQueue(draft.stats, list, messages);

@@ -16,6 +16,7 @@ import { diagnoseBacklog } from "./backlog.ts";
 import {
   countMessages,
   type DiagnosedStats,
+  holdsDeadLetters,
   LONG_MS,
   type QueueDiagnosis,
   RECENT_MS,
@@ -92,7 +93,7 @@ export async function reportHealth(
     unknown.get(reason)?.push(queue);
   });
   const diagnosed = notable.filter(({ diagnoses }) => diagnoses.length > 0).sort(byUrgency);
-  const stores = notable.filter(holdsDeadLetters).sort(byNeglect);
+  const stores = notable.filter(({ stats }) => holdsDeadLetters(stats)).sort(byNeglect);
   const { findings, omitted } = selectFindings(diagnosed, stores);
   const allUnknown = [...unknown.values()].flat();
   return {
@@ -135,7 +136,8 @@ function restrict(judged: JudgedQueue, { sees }: QueueAccess, isDenied: boolean)
   const sized = sees(deadLetterQueue) ? judged.stats : { ...judged.stats, deadLetters: 0 };
   // A key that may inspect the queue can read the source of its first message itself.
   if (!isDenied) return { ...judged, sources, stats: sized };
-  const stats = { ...sized, isDeadLetterQueue: isManaged(queue) || sources.length > 0 };
+  const isDeadLetterQueue = isManaged(queue) || sources.length > 0;
+  const stats = { ...sized, isDeadLetterQueue, isMixed: false };
   const { countedMs } = judged;
   return {
     stats,
@@ -171,13 +173,9 @@ function byUrgency(a: JudgedQueue, b: JudgedQueue): number {
   return rankOf(b) - rankOf(a) || bySize(a, b);
 }
 
-function holdsDeadLetters({ stats }: JudgedQueue): boolean {
-  return stats.isDeadLetterQueue === true && countMessages(stats) > 0;
-}
-
-/** Dead letters are a warning only once they are a minute old and nothing receives them. */
+/** Dead letters are a warning only once they are a minute old and nothing receives them. A mixed queue gets a note. */
 function isNeglected({ stats }: JudgedQueue): boolean {
-  return diagnoseBacklog(stats) === "unconsumed";
+  return !stats.isMixed && diagnoseBacklog(stats) === "unconsumed";
 }
 
 function byNeglect(a: JudgedQueue, b: JudgedQueue): number {

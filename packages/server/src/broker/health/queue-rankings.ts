@@ -5,7 +5,12 @@
 import { ownerOfManagedQueue } from "@kqueuey/contract";
 import type { QueueRankings } from "../health-api.ts";
 import { diagnoseBacklog, isOldBacklog } from "./backlog.ts";
-import { countMessages, countRetries, type DiagnosedStats } from "./diagnosis-facts.ts";
+import {
+  countMessages,
+  countRetries,
+  type DiagnosedStats,
+  holdsDeadLetters,
+} from "./diagnosis-facts.ts";
 
 /** The number of queues in each list. */
 const RANKED_QUEUES_MAX = 5;
@@ -15,7 +20,7 @@ const ISOLATED = { count: 10, part: 0.05 };
 /** Builds the lists. Dead letters and audit records are never a backlog. */
 export function rankQueues(queues: readonly DiagnosedStats[]): QueueRankings {
   const ofJobs = queues.filter((stats) => !stats.isDeadLetterQueue && !stats.isAuditQueue);
-  const stores = queues.filter((stats) => stats.isDeadLetterQueue && countMessages(stats) > 0);
+  const stores = queues.filter(holdsDeadLetters);
   return {
     failures: firstOf(queues.filter(hasNotableFailures), byFailures),
     deadLetters: firstOf(stores, (a, b) => countMessages(b) - countMessages(a)),
