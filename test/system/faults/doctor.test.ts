@@ -8,7 +8,7 @@ import { expect, onTestFinished, test } from "vitest";
 import { type Cluster, type ClusterOptions, FIRST_DATA_GROUP } from "../harness/cluster.ts";
 import { startCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
-import { CallFailure, call, callWithRetries } from "../harness/rpc.ts";
+import { CallFailure, call, callWithRetries, listAt, textAt } from "../harness/rpc.ts";
 import { stalledExport } from "../harness/stalled-export.ts";
 import { until } from "../harness/until.ts";
 import { disksUnavailable } from "../lab/capabilities.ts";
@@ -254,6 +254,27 @@ const ROWS: readonly Row[] = [
     },
     env: ADMIN_ENV,
     findings: [/^WARN.*THROTTLED.*access key shop .*limit of 1 connections.* next: kqueuey top/m],
+  },
+  {
+    fault: "a dead letter, for a key that sees only dead letters",
+    inject: async () => {
+      const env = (folder: string) => {
+        const file = join(folder, "keys.yaml");
+        const support = `{ secret: ${ADMIN.secret}, allow: ["receive:*.dead*"] }`;
+        writeFileSync(file, `${ADMIN.id}: ${ADMIN.secret}\nsupport: ${support}\n`);
+        return { KQUEUEY_AUTH: "all", KQUEUEY_ACCESS_KEYS_FILE: file };
+      };
+      const cluster = await start({ accessKey: ADMIN, env }, {}, { jobs: { attempts: 1 } });
+      const api = (method: string, request: object) =>
+        callWithRetries(cluster.url(1), `QueueService/${method}`, request, { accessKey: ADMIN });
+      await api("Send", { queue, messages: [{ text: "job" }] });
+      const [job] = listAt(await api("Receive", { queue, waitMs: 10_000 }), "messages");
+      const entry = { receiptHandle: textAt(job, "receiptHandle"), failure: "broken" };
+      await api("Release", { queue, entries: [entry] });
+      return cluster;
+    },
+    env: { KQUEUEY_ACCESS_KEY: `support:${ADMIN.secret}` },
+    findings: [/orders has 1 dead letter next: .*kqueuey dlq list orders/m],
   },
   {
     fault: "stalled responses, behind an edge",

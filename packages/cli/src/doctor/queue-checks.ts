@@ -44,7 +44,9 @@ export async function checkQueues(client: ClusterClient, signal: AbortSignal): P
       seesNoQueue: false,
     };
   }
-  if (health.queueCount === 0) return { findings: [], seesNoQueue: true };
+  // The count leaves out managed dead-letter queues, which may be all that a key sees.
+  if (health.queueCount + health.findings.length + health.notes.length === 0)
+    return { findings: [], seesNoQueue: true };
   const findings = [...health.findings.flatMap(toQueueFinding), ...health.notes.map(toFinding)];
   const listed = findings.filter(({ diagnosis }) => diagnosis && !diagnosis.isExpected);
   return {
