@@ -36,7 +36,7 @@ describe("usage messages", () => {
     ["queue set q --retry-max-delay 3s", "unknown option '--retry-max-delay'"],
     ["cluster lost --give-up", "unknown option '--give-up'"],
     ["send q hi --dedup-id k", "unknown option '--dedup-id'"],
-    ["message peek q --state ready", "--state ready: allowed choices are next, available,"],
+    ["message peek q --state running", "--state running: allowed choices are next, available,"],
   ])("`%s` exits with 2 and explains the mistake", async (line, expected) => {
     expect(await usageError(...line.split(" "))).toContain(expected);
   });
