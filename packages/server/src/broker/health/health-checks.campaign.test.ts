@@ -34,6 +34,10 @@ class HealthBench extends JobBench {
 
 const namesOf = ({ queues }: QueueHealth["failures"]) => queues.map(({ queue }) => queue);
 
+test("a report that covers no queue claims no period in which failures were counted", async () => {
+  expect((await new HealthBench().health()).countedMs).toBeUndefined();
+});
+
 describe.each([1, 2])("queues with %d partitions", (partitions) => {
   test("jobs that wait for their retry are reported after every node has restarted", async () => {
     const bench = new HealthBench();

@@ -77,7 +77,8 @@ export async function reportHealth(
   const unknown = new Map<UnknownReason, string[]>([["unavailable", withoutManaged(unavailable)]]);
   const notable: JudgedQueue[] = [];
   let queueCount = unavailable.filter((queue) => !isManaged(queue)).length;
-  let countedMs = RECENT_MS;
+  // The period stays unknown if the report covers no queue, or if a queue does not report one.
+  let countedMs = Number.POSITIVE_INFINITY;
   await forEachInBatches(host, check.queues, (judged) => {
     const { queue } = judged.stats;
     if (!isSelected(queue)) return;
@@ -105,7 +106,7 @@ export async function reportHealth(
       ({ diagnoses: [first] }) => !first?.isExpected && first?.kind !== "blocked",
     ).length,
     unknownCount: allUnknown.length,
-    countedMs: Number.isNaN(countedMs) ? undefined : countedMs,
+    countedMs: Number.isFinite(countedMs) ? countedMs : undefined,
     ...rankQueues(notable.map(({ stats }) => stats)),
     ...(query.listsKinds && { queuesByKind: listKinds(diagnosed, stores, allUnknown) }),
   };
