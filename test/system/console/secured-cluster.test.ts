@@ -21,6 +21,8 @@ const RIGHTS = {
   auditor: "inspect",
   tenant: '"send:shop-*"',
   owner: '"manage:shop-*", "inspect:shop-*"',
+  // No test creates a queue that this key may see, so its totals are always zero.
+  newcomer: '"manage:new-*", "inspect:new-*"',
   intern: "watch",
   contractor: "all",
 };
@@ -119,7 +121,7 @@ describe("restricted access keys", () => {
     writeKeys(cluster.folder, "contractor");
     cluster.program(1).signal("SIGHUP");
     await page.getByText("Your access key is no longer valid.").waitFor();
-    await signIn(page, "owner", SECRET);
+    await signIn(page, "newcomer", SECRET);
     await button(page, "Sign out").waitFor();
     await until(async () => (await figure.textContent()) === "0", { what: "the key's totals" });
     // The legend shows the sample under the pointer, and the oldest sample is at the left edge.
