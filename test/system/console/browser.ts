@@ -3,6 +3,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import type { AxeResults } from "axe-core";
 import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
+import { ignoreMachineSpeed } from "./machine-speed.ts";
 
 const PATHS = ["/usr/bin/chromium", "/usr/bin/chromium-browser", "/usr/bin/google-chrome"];
 
@@ -40,14 +41,21 @@ export interface Visit {
   readonly errors: string[];
 }
 
+/** The options of the browser context, and one of `visit` itself. */
+export interface VisitOptions extends BrowserContextOptions {
+  /** True if the page also shows the findings that a slow machine causes. Only a test that injects them needs this. */
+  readonly showsMachineSpeed?: boolean;
+}
+
 /** Opens `url` in a new browser context and starts collecting the page's errors. */
 export async function visit(
   browser: Browser,
   url: string,
-  options: BrowserContextOptions = {},
+  { showsMachineSpeed = false, ...options }: VisitOptions = {},
 ): Promise<Visit> {
   const context = await browser.newContext({ viewport: { width: 1280, height: 900 }, ...options });
   context.setDefaultTimeout(TIMEOUT_MS);
+  if (!showsMachineSpeed) await ignoreMachineSpeed(context);
   const page = await context.newPage();
   const errors: string[] = [];
   const { host } = new URL(url);

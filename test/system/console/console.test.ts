@@ -13,6 +13,7 @@ import { prepareCluster } from "../harness/fixture.ts";
 import { Program } from "../harness/node-process.ts";
 import { until } from "../harness/until.ts";
 import { accessibilityViolations, browserPath, NO_BROWSER, openBrowser, visit } from "./browser.ts";
+import { waitUntilHealthy } from "./machine-speed.ts";
 import { saveScreenshot, saveScreenshots } from "./screenshots.ts";
 import { Traffic } from "./traffic.ts";
 
@@ -53,7 +54,7 @@ describe("the console", () => {
 
   test("every page passes the accessibility checks in the light and dark themes", async () => {
     const { page, errors } = await visit(browser, consoleUrl(""));
-    await page.getByText("The cluster is healthy.").waitFor();
+    await waitUntilHealthy(page);
     expect(await accessibilityViolations(page)).toEqual([]);
     for (const [path, marker] of PAGES) {
       await page.goto(consoleUrl(path));
@@ -197,8 +198,8 @@ describe("the console", () => {
     const requested: string[] = [];
     page.on("request", (request) => requested.push(`${request.url()} ${request.postData()}`));
     const other = await visit(browser, consoleUrl("", leader));
-    await page.getByText("The cluster is healthy.").waitFor();
-    await other.page.getByText("The cluster is healthy.").waitFor();
+    await waitUntilHealthy(page);
+    await waitUntilHealthy(other.page);
     if (isRewriting) await saveScreenshots(browser, (path) => consoleUrl(path, follower));
 
     await cluster.kill(leader);
@@ -213,10 +214,7 @@ describe("the console", () => {
 
     cluster.start(leader);
     await until(() => cluster.ready(leader), { what: "the restarted node to be ready" });
-    // If this fails, its message has the problems that the page shows instead.
-    await expect
-      .poll(() => page.getByRole("main").textContent())
-      .toContain("The cluster is healthy.");
+    await waitUntilHealthy(page);
     expect(errors).toEqual([]);
     // The node pushes changes, so the page must poll only for the health of the queues.
     expect(requested.filter((call) => /\/(Status|ListQueueStats) /.test(call))).toEqual([]);

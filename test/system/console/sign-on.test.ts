@@ -13,6 +13,7 @@ import { certificates } from "../sdk/scenario.ts";
 import { requireTool } from "../tools/cache.ts";
 import { TOOLS } from "../tools/catalogue.ts";
 import { browserPath, NO_BROWSER, openBrowser } from "./browser.ts";
+import { ignoreMachineSpeed, waitUntilHealthy } from "./machine-speed.ts";
 
 const SECRET = "console-test-secret";
 
@@ -48,12 +49,13 @@ test("the console's pages need the cookie, and its API needs an access key", asy
   onTestFinished(() => browser.close());
   const context = await browser.newContext({ ignoreHTTPSErrors: true });
   context.setDefaultTimeout(120_000);
+  await ignoreMachineSpeed(context);
   await context.addCookies([{ name: "session", value: "valid", url }]);
   const page = await context.newPage();
   await page.goto(`${url}/console`);
   await page.getByLabel("Access key id").fill("ops");
   await page.getByLabel("Secret").fill(SECRET);
   await page.getByRole("button", { name: "Sign in" }).click();
-  await page.getByText("The cluster is healthy.").waitFor();
+  await waitUntilHealthy(page);
   await page.getByText("No queue has a backlog.").waitFor();
 });

@@ -35,7 +35,9 @@ async function agreedProblems(
     .map((finding) => textAt(finding, "kind"));
   const found = PROBLEMS.filter(({ kind }) => kinds.includes(kind));
 
-  const { page, errors } = await visit(browser, `${cluster.url(1)}/console/cluster`);
+  const { page, errors } = await visit(browser, `${cluster.url(1)}/console/cluster`, {
+    showsMachineSpeed: true,
+  });
   await page.getByText(/\d+ passed, observed for/).waitFor();
   for (const problem of PROBLEMS)
     expect(await page.getByText(problem.advice).count(), problem.kind).toBe(
@@ -81,7 +83,7 @@ test("doctor, the console and the alerts agree on a sick node, and again just af
     "disk.slow",
     "memory.overcommitted",
   ]);
-  const { page } = await visit(browser, `${cluster.url(1)}/console`);
+  const { page } = await visit(browser, `${cluster.url(1)}/console`, { showsMachineSpeed: true });
   await page.getByText(/^Node 1: \d+ of its \d+ fsyncs/).waitFor();
   expect(await page.getByText("The cluster is healthy.").count()).toBe(0);
 
