@@ -34,5 +34,8 @@ export async function saveScreenshots(
 
 /** Saves a screenshot of `page` in the documentation folder. */
 export async function saveScreenshot(page: Page, name: string): Promise<void> {
+  // On a busy machine, a leader sometimes responds too late for one health check.
+  const unknown = page.getByText(/The health of .* is unknown/).first();
+  await unknown.waitFor({ state: "detached" });
   writeFileSync(`${FOLDER}${name}.webp`, await takeScreenshot(page));
 }
