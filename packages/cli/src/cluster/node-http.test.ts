@@ -2,6 +2,7 @@
 import { CLUSTER_HEADER, NODE_HEADER } from "@kqueuey/contract";
 import { afterEach, expect, test, vi } from "vitest";
 import { setUp } from "../testing/command-line.ts";
+import { PASSED } from "../testing/http-node.ts";
 
 afterEach(() => vi.unstubAllGlobals());
 
@@ -10,7 +11,10 @@ async function run(endpoint: string, identity: string) {
   const authorized = new Set<string>();
   vi.stubGlobal("fetch", async (url: URL, init: RequestInit) => {
     if (new Headers(init.headers).has("authorization")) authorized.add(url.origin);
-    return Response.json({}, { headers: { [NODE_HEADER]: "1", [CLUSTER_HEADER]: identity } });
+    return Response.json(
+      { findings: [PASSED], diagnoses: [] },
+      { headers: { [NODE_HEADER]: "1", [CLUSTER_HEADER]: identity } },
+    );
   });
   const t = setUp({ env: { KQUEUEY_ACCESS_KEY: `admin:${"s".repeat(40)}` } });
   t.spy.stubStatus([{ clientUrl: "http://leader" }], { identity: "prod" });

@@ -31,7 +31,11 @@ const NO_SETTINGS = { attributes: {}, extra: {}, tags: {} };
 async function expose(
   node: MemoryCluster["leader"],
   calls: CallMetrics,
-  { queuesMax = 500, names = [] }: { queuesMax?: number; names?: readonly string[] } = {},
+  {
+    queuesMax = 500,
+    names = [],
+    judgesQueues = false,
+  }: { queuesMax?: number; names?: readonly string[]; judgesQueues?: boolean } = {},
   freeBytes: Promise<number> = Promise.resolve(1_000),
 ): Promise<string> {
   const syncTimes = new Histogram();
@@ -43,6 +47,7 @@ async function expose(
       history: new NodeHistory(node.engine, syncTimes, 0),
       diagnoses: { conditions: [], memoryHolders: [], failingCalls: [], missingQueues: [] },
       calls,
+      ...(judgesQueues && { queueHealth: node.broker }),
       version: "1.2.3",
       syncTimes,
       commitTimes: syncTimes,
@@ -161,7 +166,8 @@ test("the exported metrics are exactly those in the metric catalogue", async () 
   const messages = [{ queue: "draining", message: message("in transit") }];
   await bench.complete("source", await bench.receiveOne("source"), { messages });
   await useTopics(new TopicBench(bench.cluster));
-  const text = await expose(leader, calls);
+  await broker.pauseQueue(call, "draining", true);
+  const text = await expose(leader, calls, { judgesQueues: true });
   const exported = [...text.matchAll(/^# TYPE (\S+) /gm)].map(([, name]) => name);
   expect(exported.sort()).toEqual(Object.keys(METRICS).sort());
   expect(read(text).get('kqueuey_queue_paused{queue="q"}')).toBe(1);
