@@ -29,7 +29,7 @@ test("doctor does not call a node of the previous release healthy, and the previ
     // The third step of a rolling upgrade waits for this.
     await expect.poll(doctor, { timeout: 60_000 }).not.toMatch(/is behind|is not ready|^FAIL/m);
     const report = await doctor();
-    expect(report).toMatch(/^WARN +cluster +node 2, node 3: could not be judged/m);
+    expect(report).toMatch(/^WARN +cluster +each of nodes 2 and 3 could not be judged/m);
     expect(report).toMatch(/^WARN +cluster +nodes run different versions/m);
     expect(report).toMatch(/^OK +node 1 +uses .* of memory/m);
     expect(report).toMatch(/exit 5$/);

@@ -31,5 +31,6 @@ export async function describeQueues(
     }
   };
   await Promise.all(Array.from({ length: CONCURRENT_READS_MAX }, describe));
+  queues.sort((one, other) => (one.name < other.name ? -1 : 1));
   return { queues, isPartial: page.nextAfter !== undefined || queues.length < names.length };
 }

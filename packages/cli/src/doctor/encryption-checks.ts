@@ -15,7 +15,7 @@ interface Described {
 export function checkQueueEncryption({ queues, isPartial }: DescribedQueues): readonly Finding[] {
   const findings = encryptionFindings("queues", queues);
   if (!isPartial) return findings;
-  const what = `only ${formatCount(queues.length)} of the queues were checked for encryption attributes`;
+  const what = `only ${formatCount(queues.length)} of the queues were checked for encryption attributes and partitions`;
   return [...findings, { severity: "ok", where: "queues", what, next: "kqueuey export" }];
 }
 

@@ -1,4 +1,5 @@
 /** Tests that `kqueuey doctor` counts one cause as one problem. */
+import { NODE_CONDITIONS } from "@kqueuey/contract";
 import { expect, test } from "vitest";
 import { checkConditions } from "./condition-checks.ts";
 import { mergeNodeFindings } from "./merge-findings.ts";
@@ -26,10 +27,21 @@ test("one full backup volume is one problem", () => {
       severity: "warning",
       where: "cluster",
       what: expect.stringMatching(
-        /^node 1, node 2, node 3: could not.*ENOSPC.*overdue.*; node 2, node 3: cannot find/,
+        /^each of nodes 1, 2 and 3 could not.*ENOSPC.*overdue.*; each of nodes 2 and 3 cannot find/,
       ),
     },
   ]);
+});
+
+test("the nodes are the subject of every condition, and the place of a text that has its own subject", () => {
+  const shared = (what: string) =>
+    mergeNodeFindings(
+      ["node 1", "node 2"].map((where) => ({ severity: "warning", where, what })),
+    )[0]?.what;
+  for (const { summary } of Object.values(NODE_CONDITIONS))
+    expect(shared(summary)).toBe(`each of nodes 1 and 2 ${summary}`);
+  for (const what of ["its event loop stalled", "0.5 GiB of free disk space"])
+    expect(shared(what)).toBe(`on each of nodes 1 and 2, ${what}`);
 });
 
 test.each<[string, Record<string, string>[], string[]]>([

@@ -12,18 +12,26 @@ const CAUSES: ReadonlyMap<string | undefined, readonly string[]> = new Map([
   ["disk.low", ["disk.full", "disk.tight"]],
 ]);
 
+/** Matches a text whose subject is the node, such as "has a full disk", unlike "its event loop stalled". */
+const LEADING_VERB = /^(?!its |checked )([a-z]+(s|ed)|cannot|could|found|ran) /;
+
 /** One finding, with all the nodes that report it. */
 interface Problem extends Finding {
   readonly nodes: readonly string[];
 }
 
-/** Separates the findings about nodes from those about the cluster or the queues, which several nodes may repeat. */
+/** Separates the findings about nodes and topics from those about the cluster or the queues, which nodes may repeat. */
 export function splitBySubject(
   findings: readonly Finding[],
-): Readonly<Record<"ofNodes" | "shared", readonly Finding[]>> {
+): Readonly<Record<"ofNodes" | "ofTopics" | "shared", readonly Finding[]>> {
   const ofNodes = findings.filter(({ where }) => where.startsWith("node "));
-  const shared = findings.filter((each) => !ofNodes.includes(each));
-  return { ofNodes, shared: [...new Map(shared.map((each) => [each.what, each])).values()] };
+  const ofTopics = findings.filter(({ topic }) => topic !== undefined);
+  const shared = findings.filter((each) => !ofNodes.includes(each) && !ofTopics.includes(each));
+  return {
+    ofNodes,
+    ofTopics,
+    shared: [...new Map(shared.map((each) => [each.what, each])).values()],
+  };
 }
 
 /** Returns the merged problems, followed by the other findings. */
@@ -38,12 +46,20 @@ export function mergeNodeFindings(findings: readonly Finding[]): readonly Findin
   const merged = [...new Set(roots)].map((root) => {
     const parts = [root, ...problems.filter((each, at) => each !== root && roots[at] === root)];
     const isLocal = new Set(parts.flatMap(({ nodes }) => nodes)).size === 1;
-    const texts = parts.map(({ nodes, what }) => (isLocal ? what : `${nodes.join(", ")}: ${what}`));
+    const texts = parts.map(({ nodes, what }) => (isLocal ? what : withNodes(nodes, what)));
     const { nodes: _nodes, ...finding } = root;
     const where = isLocal ? root.where : "cluster";
     return { ...finding, severity: worstOf(parts), where, what: texts.join("; ") };
   });
   return [...merged, ...findings.filter(({ severity }) => severity === "ok")];
+}
+
+/** Names the nodes in a finding's text. The text is written for one node, so several become a singular subject. */
+function withNodes(nodes: readonly string[], what: string): string {
+  const ids = [...new Set(nodes)].map((node) => node.replace("node ", ""));
+  const list = new Intl.ListFormat("en-GB").format(ids);
+  const subject = ids.length === 1 ? `node ${list}` : `each of nodes ${list}`;
+  return LEADING_VERB.test(what) ? `${subject} ${what}` : `on ${subject}, ${what}`;
 }
 
 /** Nodes describe the same problem with backups using different ages and file names, which the key omits. */

@@ -117,22 +117,6 @@ function secondCluster({ id, clientUrl }: NodeToCheck, where: string): Finding {
   };
 }
 
-/** Returns a node's metrics, from its own address or else through the endpoint. Returns "" if neither works. */
-export async function readMetrics(
-  http: NodeHttp,
-  node: Pick<NodeToCheck, "id" | "clientUrl">,
-  signal: AbortSignal,
-): Promise<string> {
-  if (node.clientUrl === "") return "";
-  const request = { path: METRICS_PATH, signal };
-  const limited = AbortSignal.any([signal, AbortSignal.timeout(DIRECT_TIMEOUT_MS)]);
-  return http
-    .fetchAdvertised(node, { ...request, signal: limited })
-    .then((response) => response.text())
-    .catch(async () => (await http.forward(node, request))?.text ?? "")
-    .catch(() => "");
-}
-
 /** Checks a node whose own address cannot be used, as is normal behind a load balancer or a port-forward. */
 async function checkThroughEndpoint(
   node: NodeToCheck,
@@ -210,5 +194,7 @@ function readFindings(
 }
 
 function toFinding({ subject, ...finding }: ServerFinding): Finding {
+  const [sort, topic] = subject.split(" ");
+  if (sort === "topic" && topic !== undefined) return { ...finding, where: "topics", topic };
   return { ...finding, where: subject };
 }

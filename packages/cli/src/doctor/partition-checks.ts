@@ -3,55 +3,39 @@
  * partitions that have been draining for long, and slots that depend on their message group. All their findings are
  * notes, because none is a fault.
  */
+import type { QueueDescription } from "@kqueuey/client";
 import { dataGroupsOf, messagesToDrain } from "@kqueuey/contract";
+import { sizeOf } from "../cluster/queue-stats.ts";
 import { formatShortDuration } from "../render/progress.ts";
 import { formatMessages } from "../render/table.ts";
 import type { DescribedQueues } from "./described-queues.ts";
 import type { Finding } from "./finding.ts";
 import { checkSaturation, type SaturationCheckDeps } from "./saturation-check.ts";
 
-/** What the checks read from the cluster. */
-export interface PartitionCheckDeps extends SaturationCheckDeps {
-  readonly nowMs: number;
-  /** Returns a node's metrics, or "" if they cannot be read. */
-  metricsOf(node: number): Promise<string>;
-}
-
 const DRAINING_LONG_MS = 3_600_000;
 /** The number of queues that each check names. */
 const NAMED_MAX = 5;
 const WHERE = "queues";
 
-/**
- * Runs the checks that read metrics. One that cannot be completed reports nothing, because other checks report the
- * cause.
- */
-export async function checkPartitions(deps: PartitionCheckDeps): Promise<readonly Finding[]> {
-  const { leader } = deps.status;
-  if (leader === undefined || dataGroupsOf(deps.status).length === 0) return [];
-  const metrics = await deps.metricsOf(leader);
-  const draining = queuesIn(metrics, "kqueuey_queue_draining_partitions");
-  const results = await Promise.allSettled([
-    checkSaturation(deps),
-    ...draining.slice(0, NAMED_MAX).map((queue) => checkDraining(deps, queue)),
-  ]);
+/** Runs the checks. One that cannot be completed reports nothing, because other checks report the cause. */
+export async function checkPartitions(
+  deps: SaturationCheckDeps,
+  { queues }: DescribedQueues,
+  nowMs: number,
+): Promise<readonly Finding[]> {
+  if (dataGroupsOf(deps.status).length === 0) return [];
   return [
-    ...results.flatMap((result) => (result.status === "fulfilled" ? (result.value ?? []) : [])),
-    ...checkGroup0(queuesIn(metrics, "kqueuey_queue_in_group_0")),
+    ...(await checkSaturation(deps).catch(() => [])),
+    ...queues.flatMap((queue) => checkDraining(queue, nowMs) ?? []).slice(0, NAMED_MAX),
+    ...checkGroup0(queues),
   ];
 }
 
-function queuesIn(metrics: string, name: string): readonly string[] {
-  const series = metrics.matchAll(new RegExp(`^${name}\\{queue="([^"]+)"\\} `, "gm"));
-  return [...series].map(([, queue = ""]) => queue);
-}
-
 /** The queue's last change is no earlier than that of its partitions, so it gives a lower bound on the duration. */
-async function checkDraining(
-  { client, nowMs, signal }: PartitionCheckDeps,
-  queue: string,
-): Promise<Finding | undefined> {
-  const { partitions = [], modifiedAtMs } = await client.describeQueue(queue, { signal });
+function checkDraining(
+  { name: queue, partitions = [], modifiedAtMs }: QueueDescription,
+  nowMs: number,
+): Finding | undefined {
   const left = messagesToDrain(partitions);
   if (left === 0 || nowMs - modifiedAtMs < DRAINING_LONG_MS) return undefined;
   const what = `earlier partitions of ${queue} have been draining for at least ${formatShortDuration(nowMs - modifiedAtMs)}, and still hold ${formatMessages(left)}`;
@@ -76,7 +60,11 @@ function formatNames(queues: readonly string[]): string {
   return `${queues.slice(0, NAMED_MAX).join(", ")}${queues.length > NAMED_MAX ? " and others" : ""}`;
 }
 
-function checkGroup0(queues: readonly string[]): readonly Finding[] {
+function checkGroup0(described: readonly QueueDescription[]): readonly Finding[] {
+  const queues = described
+    .filter(({ raftGroup, partitions }) => raftGroup === undefined && partitions === undefined)
+    .sort((one, other) => sizeOf(other) - sizeOf(one))
+    .map(({ name }) => name);
   const [first] = queues;
   if (first === undefined) return [];
   const what = `queues in group 0 are stored on every node and share one leader: ${formatNames(queues)}`;

@@ -1,5 +1,5 @@
 /** Shows the cluster's verdict on its queues in `kqueuey doctor`. */
-import type { ClusterClient } from "@kqueuey/client";
+import type { ClusterClient, ClusterStatus } from "@kqueuey/client";
 import { getQueueHealth, queueRowOf } from "@kqueuey/client/internal";
 import {
   type FindingMessage,
@@ -14,11 +14,16 @@ import type { QueueRankings } from "../render/queue-rankings.ts";
 import type { Finding } from "./finding.ts";
 
 const where = "queues";
+const HIDDEN: Finding = {
+  severity: "ok",
+  where,
+  what: "the queues were not checked, because this access key cannot see them",
+  next: "use a key that also has the inspect right: kqueuey key create NAME --allow inspect,metrics",
+};
 
 /** The result of checking the queues. */
 export interface QueueCheck {
   readonly findings: readonly Finding[];
-  readonly seesNoQueue: boolean;
   /** The number of queues that need attention, but are not among the findings. */
   readonly unlistedCount?: number;
   /** The first queues of each list. It is absent if no queue was listed. */
@@ -26,7 +31,11 @@ export interface QueueCheck {
 }
 
 /** Checks the queues until `signal` is aborted. A check that cannot be completed is a note, not an error. */
-export async function checkQueues(client: ClusterClient, signal: AbortSignal): Promise<QueueCheck> {
+export async function checkQueues(
+  client: ClusterClient,
+  status: ClusterStatus,
+  signal: AbortSignal,
+): Promise<QueueCheck> {
   let health: GetQueueHealthResponse;
   try {
     health = await getQueueHealth(client, {}, { signal });
@@ -41,17 +50,15 @@ export async function checkQueues(client: ClusterClient, signal: AbortSignal): P
     const what = describeUnknownHealth(error);
     return {
       findings: [{ severity: "ok", where, kind: "unknown", what, next }],
-      seesNoQueue: false,
     };
   }
   // The count leaves out managed dead-letter queues, which may be all that a key sees.
   if (health.queueCount + health.findings.length + health.notes.length === 0)
-    return { findings: [], seesNoQueue: true };
+    return { findings: status.seesNoQueues ? [HIDDEN] : [] };
   const findings = [...health.findings.flatMap(toQueueFinding), ...health.notes.map(toFinding)];
   const listed = findings.filter(({ diagnosis }) => diagnosis && !diagnosis.isExpected);
   return {
     findings,
-    seesNoQueue: false,
     unlistedCount: health.attentionCount - listed.length,
     rankings: {
       failures: rowsOf(health.failures),
@@ -79,13 +86,4 @@ function rowsOf(ranking: QueueRanking | undefined): QueueRankings["failures"] {
     ...queueRowOf(stats),
     ...(stats.failedMessages > 0 && { failedMessages: stats.failedMessages }),
   }));
-}
-
-/** For a caller that sees no queue, notes that its key is the reason if the nodes' metrics count any queues. */
-export function checkHiddenQueues(metrics: string): readonly Finding[] {
-  if (!/^kqueuey_queues [1-9]/m.test(metrics)) return [];
-  const what = "the queues were not checked, because this access key cannot see them";
-  const next =
-    "use a key that also has the inspect right: kqueuey key create NAME --allow inspect,metrics";
-  return [{ severity: "ok", where, what, next }];
 }

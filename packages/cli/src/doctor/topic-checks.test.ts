@@ -1,19 +1,14 @@
-/** Tests how `kqueuey doctor` finds the problems of deleted topics in the nodes' metrics. */
+/** Tests which of the nodes' findings about topics `kqueuey doctor` shows. */
 import { expect, test } from "vitest";
-import { checkDeletedTopics } from "./topic-checks.ts";
+import { selectUnreported } from "./topic-checks.ts";
 
-const METRICS = `kqueuey_subscription_oldest_seconds{topic="gone.fifo",partition="1-0",queue="q"} 90
-kqueuey_subscription_oldest_seconds{topic="gone.fifo",partition="1-1",queue="q"} 90
-kqueuey_subscription_oldest_seconds{topic="young",queue="q"} 59
-kqueuey_subscription_oldest_seconds{topic="reported",queue="q"} 90
-kqueuey_topic_last_drop_timestamp_seconds{topic="gone.fifo"} 9995
-kqueuey_topic_last_drop_timestamp_seconds{topic="earlier"} 6400
-kqueuey_topic_last_drop_timestamp_seconds{topic="reported"} 9995`;
+const about = (topic: string, what: string, next: string) =>
+  ({ severity: "warning", where: "topics", topic, what, next }) as const;
 
-test("old backlogs and recent drops are reported once, unless their topic already has a finding", () => {
-  const reported = { severity: "warning", where: "topics", topic: "reported", what: "" } as const;
-  expect(checkDeletedTopics(METRICS, [reported], 10_000_000).map(({ what }) => what)).toEqual([
-    "topic gone.fifo has copies waiting for queue q, the oldest for 1m 30s",
-    "topic gone.fifo dropped copies 5s ago",
-  ]);
+test("a problem is reported once, unless its topic already has a finding", () => {
+  const backlog = about("gone", "waits for 90s", "discard");
+  const drop = about("gone", "dropped", "read the log");
+  const reported = about("live", "dropped", "read the log");
+  const ofNodes = [backlog, about("gone", "waits for 89s", "discard"), drop, drop, reported];
+  expect(selectUnreported(ofNodes, [reported])).toEqual([backlog, drop]);
 });

@@ -2,13 +2,7 @@
 import type { ClusterClient, TopicDescription, TopicSummary } from "@kqueuey/client";
 import { readerOf } from "@kqueuey/client/internal";
 import { readSubscriptions } from "@kqueuey/client/shared";
-import {
-  diagnoseSubscription,
-  diagnoseTopic,
-  KQueueyError,
-  OLD_COPY_MS,
-  RECENT_DROP_MS,
-} from "@kqueuey/contract";
+import { diagnoseSubscription, diagnoseTopic, KQueueyError } from "@kqueuey/contract";
 import { ignoreMissingTopic, topicsOf } from "../cluster/topic-lists.ts";
 import { formatShortDuration } from "../render/progress.ts";
 import { formatCount } from "../render/table.ts";
@@ -21,9 +15,6 @@ const CONCURRENT_READS_MAX = 8;
 /** Further problems are only counted. */
 const WARNINGS_MAX = 20;
 const NEXT = "kqueuey topic list";
-const OLDEST_COPY =
-  /^kqueuey_subscription_oldest_seconds\{topic="([\w.-]+)".*,queue="([\w.-]+)".*\} (\S+)$/gm;
-const LAST_DROP = /^kqueuey_topic_last_drop_timestamp_seconds\{topic="([\w.-]+)"\} (\S+)$/gm;
 
 /** Checks the topics until `signal` is aborted. It reports nothing unless the cluster is known to have a topic. */
 export async function checkTopics(
@@ -95,31 +86,21 @@ export async function checkDroppingSubscriptions(
   return [{ severity: "ok", where: "topics", what, next }];
 }
 
-/** Finds the backlogs and drops that only the nodes' metrics show, because a deleted topic has no description. */
-export function checkDeletedTopics(
-  metrics: string,
+/**
+ * Selects the nodes' findings about topics that `checkTopics` has not reported, such as deleted topics, which have no
+ * description. Several nodes and partitions may report one problem, with different ages but the same next step.
+ */
+export function selectUnreported(
+  ofNodes: readonly Finding[],
   reported: readonly Finding[],
-  nowMs: number,
 ): readonly Finding[] {
   const known = reported.flatMap(({ topic }) => topic ?? []);
-  const found = new Map<string, Finding>();
-  for (const [, topic = "", queue, seconds] of metrics.matchAll(OLDEST_COPY)) {
-    const ms = Number(seconds) * 1_000;
-    if (ms < OLD_COPY_MS || known.includes(topic)) continue;
-    const what = `topic ${topic} has copies waiting for queue ${queue}, the oldest for ${formatShortDuration(ms)}`;
-    const next = `make the queue available, or delete the copies: kqueuey topic discard ${topic} ${queue}`;
-    found.set(`${topic} ${queue}`, { topic, ...warning(what, next) });
-  }
-  for (const [, topic = "", seconds] of metrics.matchAll(LAST_DROP)) {
-    const ms = nowMs - Number(seconds) * 1_000;
-    if (ms >= RECENT_DROP_MS || known.includes(topic)) continue;
-    const what = `topic ${topic} dropped copies ${formatShortDuration(ms)} ago`;
-    found.set(topic, {
-      topic,
-      ...warning(what, "the nodes' log output has the queue and the cause"),
-    });
-  }
-  return [...found.values()].slice(0, WARNINGS_MAX - known.length);
+  const isFirst = ({ topic, next }: Finding, at: number): boolean =>
+    ofNodes.findIndex((each) => each.topic === topic && each.next === next) === at;
+  return ofNodes
+    .filter(isFirst)
+    .filter(({ topic = "" }) => !known.includes(topic))
+    .slice(0, WARNINGS_MAX - known.length);
 }
 
 function warningsOf(topic: TopicDescription, clock: Clock): readonly Finding[] {

@@ -204,6 +204,7 @@ export class Admin {
       term: Number(result.term),
       pausedQueues: result.pausedQueues,
       ...(result.inspectsOnly && { inspectsOnly: true }),
+      ...(result.keyScope?.seesQueues === false && { seesNoQueues: true }),
       ...(failuresTolerated === undefined ? {} : { failuresTolerated, groups }),
       nodes: result.nodes.map((node) => ({
         id: node.id,

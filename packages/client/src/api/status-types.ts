@@ -14,6 +14,8 @@ export interface ClusterStatus {
   readonly pausedQueues: readonly string[];
   /** Set if the caller's access key has the right `inspect` and no right to change anything. */
   readonly inspectsOnly?: boolean;
+  /** Set if the caller's access key has no right on any queue. A queue's policy may still grant it one. */
+  readonly seesNoQueues?: boolean;
   /** How many more nodes may fail now without making any queue unavailable. */
   readonly failuresTolerated?: number;
   /** The Raft groups, ordered by id. Every cluster has group 0. */

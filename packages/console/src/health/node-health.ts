@@ -5,7 +5,7 @@ import { duration } from "../text/format.ts";
 
 /** Returns true for a problem of a node itself. Those of queues do not make the cluster unhealthy. */
 export function isNodeProblem({ severity, subject }: Finding): boolean {
-  return severity !== "ok" && subject !== "queues";
+  return severity !== "ok" && subject.startsWith("node ");
 }
 
 /** Returns true once every reachable node has an entry. Until then, the cluster must not be called healthy. */

@@ -102,6 +102,17 @@ test("failing calls that several nodes report are one warning", async () => {
   expect((await doctor()).out).toMatch(/^WARN +queues +is slow\n.*\n1 problem found\n$/s);
 });
 
+test("a node's finding about a deleted topic is listed once, with the topic's name", async () => {
+  const doctor = await runDoctor(judgedAs({ findings: [{ ...SLOW, subject: "topic gone" }] }), [
+    {},
+    {},
+  ]);
+  const { findings } = JSON.parse((await doctor("--json")).out);
+  expect(findings.filter(({ what }: Finding) => what === SLOW.what)).toMatchObject([
+    { severity: "warning", where: "topics", topic: "gone" },
+  ]);
+});
+
 test("doctor says that the checks of a node that has just started cover only a short time", async () => {
   const fresh = await runDoctor(judgedAs({ findings: [{ ...PASSED, evidenceMs: 20_000 }] }));
   expect((await fresh()).out).toMatch(

@@ -60,7 +60,9 @@ test("doctor counts a shared condition once, but --json lists it for each node",
   const t = setUp();
   const node = { clientUrl: url, conditions: ["disk.full"] };
   t.spy.stubStatus([node, node]);
-  expect((await t.run("doctor")).out).toMatch(/^FAIL +cluster +node 1, node 2: has a full disk/);
+  expect((await t.run("doctor")).out).toMatch(
+    /^FAIL +cluster +each of nodes 1 and 2 has a full disk/,
+  );
   const { findings } = JSON.parse((await t.run("doctor", "--json")).out);
   for (const where of ["node 1", "node 2"])
     expect(findings).toContainEqual(expect.objectContaining({ where, severity: "critical" }));
@@ -306,17 +308,12 @@ test.each([
   },
 );
 
-test("doctor notes that the key needs inspect if only the metrics show queues", async () => {
-  let metrics = "kqueuey_queues 0\n";
-  const { url, close } = await startHttpNode((request, response) =>
-    request.url === "/findings" ? judgedAs()(request, response) : void response.end(metrics),
-  );
-  onTestFinished(close);
+test("doctor notes that the key needs inspect if it has no right on any queue", async () => {
   const t = setUp();
-  t.spy.stubStatus([{ clientUrl: url }]);
+  t.spy.stubStatus([{}]);
   const note = /^NOTE +queues .*cannot see them\n.*inspect right/m;
   expect((await t.run("doctor")).out).not.toMatch(note);
-  metrics = "kqueuey_queues 1\n";
+  t.spy.stubStatus([{}], { seesNoQueues: true });
   expect(await t.run("doctor")).toMatchObject({ code: 0, out: expect.stringMatching(note) });
   await t.client("orders");
   expect((await t.run("doctor")).out).not.toMatch(note);

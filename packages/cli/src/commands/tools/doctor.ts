@@ -17,14 +17,14 @@ import { type Finding, SEVERITIES, worstOf } from "../../doctor/finding.ts";
 import { checkGroups } from "../../doctor/group-checks.ts";
 import { checkKeyFiles } from "../../doctor/key-file-check.ts";
 import { mergeNodeFindings, splitBySubject } from "../../doctor/merge-findings.ts";
-import { checkNode, type NodeCheck, readMetrics } from "../../doctor/node-check.ts";
+import { checkNode, type NodeCheck } from "../../doctor/node-check.ts";
 import { checkPartitions, checkSlots } from "../../doctor/partition-checks.ts";
-import { checkHiddenQueues, checkQueues, type QueueCheck } from "../../doctor/queue-checks.ts";
-import { checkDeadLetterMemory, checkDefaultRetention } from "../../doctor/retention-checks.ts";
+import { checkQueues, type QueueCheck } from "../../doctor/queue-checks.ts";
+import { checkDefaultRetention } from "../../doctor/retention-checks.ts";
 import {
-  checkDeletedTopics,
   checkDroppingSubscriptions,
   checkTopics,
+  selectUnreported,
 } from "../../doctor/topic-checks.ts";
 import { checkPodZones } from "../../doctor/zone-check.ts";
 import type { CliContext } from "../../environment.ts";
@@ -37,8 +37,7 @@ import { escapeControls } from "../../render/table.ts";
 const TIMEOUT_MS = 10_000;
 /** The tolerated clock skew between nodes. HTTP Date headers have a resolution of one second. */
 const CLOCK_SKEW_MAX_MS = 2_500;
-const NO_NODE = { id: 0, clientUrl: "" };
-const UNCHECKED: QueueCheck = { findings: [], seesNoQueue: false };
+const UNCHECKED: QueueCheck = { findings: [] };
 
 interface Options extends ClusterOptions {
   readonly all?: boolean;
@@ -74,20 +73,20 @@ async function runChecks(context: CliContext, options: Options): Promise<void> {
       const checks = await checkNodes(context, options, status);
       if (status.leader === undefined) return { status, checks, queues: UNCHECKED };
       const signal = timeLimit(context);
-      const http = new NodeHttp(context, options, status);
-      const metricsOf = (node: number): Promise<string> =>
-        readMetrics(http, status.nodes.find(({ id }) => id === node) ?? NO_NODE, signal);
       const [checked, ...others] = await Promise.all([
-        checkQueues(client, signal),
-        describeQueues(client, signal).then((described) => [
+        checkQueues(client, status, signal),
+        describeQueues(client, signal).then(async (described) => [
           ...checkQueueEncryption(described),
           ...checkSlots(described),
+          ...(await checkPartitions(
+            { client, status, nodes: checks, signal },
+            described,
+            Date.now(),
+          )),
         ]),
         checkDefaultRetention(client, signal),
-        checkDeadLetterMemory({ client, status, metricsOf, signal }),
         checkTopics(client, Date.now(), signal),
         checkDroppingSubscriptions(client, signal),
-        checkPartitions({ client, status, nodes: checks, metricsOf, nowMs: Date.now(), signal }),
       ]);
       return {
         status,
@@ -96,22 +95,18 @@ async function runChecks(context: CliContext, options: Options): Promise<void> {
       };
     },
   );
-  const { findings: queueFindings, seesNoQueue, rankings, unlistedCount = 0 } = queues;
+  const { findings: queueFindings, rankings, unlistedCount = 0 } = queues;
   learnMembers(context, options, status.nodes);
   const http = new NodeHttp(context, options, status);
   const healthy = status.nodes.filter((node) => node.healthy);
   const keyFindings = await checkKeyFiles(http, healthy, timeLimit(context));
   // After Ctrl-C, the cancelled checks would be reported as unreachable nodes.
   context.signal.throwIfAborted();
-  const allMetrics = (
-    await Promise.all(healthy.map((node) => readMetrics(http, node, timeLimit(context))))
-  ).join("\n");
   const diagnosed = new Set(queueFindings.map(({ diagnosis }) => diagnosis?.queue));
   const pausedQueues = status.pausedQueues.filter((queue) => !diagnosed.has(queue));
   const missingQueues = checkMissingQueues(checks.flatMap(({ diagnoses = [] }) => diagnoses));
-  const { ofNodes, shared } = splitBySubject(checks.flatMap((check) => check.findings));
+  const { ofNodes, ofTopics, shared } = splitBySubject(checks.flatMap((check) => check.findings));
   const general = [
-    ...(seesNoQueue ? checkHiddenQueues(allMetrics) : []),
     ...checkCluster({ ...status, pausedQueues }, checks),
     ...checkGroups(status),
     ...checkPodZones(status.nodes),
@@ -119,7 +114,7 @@ async function runChecks(context: CliContext, options: Options): Promise<void> {
     ...shared,
     ...missingQueues,
     ...queueFindings,
-    ...checkDeletedTopics(allMetrics, queueFindings, Date.now()),
+    ...selectUnreported(ofTopics, queueFindings),
   ];
   const findings = [...general, ...ofNodes];
   const worst = worstOf(findings);

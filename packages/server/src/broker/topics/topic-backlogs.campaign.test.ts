@@ -9,7 +9,11 @@ import { backUp, restoreCluster, salvageOf } from "../../backup/testing/group-ba
 import type { Logger } from "../../observe/log.ts";
 import { Exposition } from "../../observe/metrics/exposition.ts";
 import { addLedQueueMetrics } from "../../observe/metrics/queue-metrics.ts";
-import { addTopicMetrics } from "../../observe/metrics/topic-metrics.ts";
+import {
+  addTopicMetrics,
+  type CopyFacts,
+  readCopyFacts,
+} from "../../observe/metrics/topic-metrics.ts";
 import { UndeliverableLog } from "../../observe/undeliverable-log.ts";
 import { QueueCalls } from "../calls/queue-calls.ts";
 import { createTopicOperations } from "./topic-operations.ts";
@@ -46,6 +50,13 @@ class Bench extends TopicBench {
       .bytes()
       .toString()
       .replaceAll(/^#.*\n/gm, "");
+  }
+
+  readCopies(): Promise<CopyFacts[]> {
+    const monotonicMs = () => monotonic(this.cluster.time.nowMs);
+    return Promise.all(
+      this.cluster.nodes.map(({ engine }) => readCopyFacts({ engine, monotonicMs })),
+    );
   }
 
   async discard(queue: string): Promise<number> {
@@ -116,6 +127,7 @@ test("drops stay counted, logged and alerted after their subscription and their 
   const text = await bench.scrape(0);
   expect(text).toContain('kqueuey_copies_dropped_total{group="1",reason="missing"} 2');
   expect(text).toContain('kqueuey_topic_last_drop_timestamp_seconds{topic="t"}');
+  expect((await bench.readCopies())[0]?.lastDrops).toEqual([["t", expect.any(Number)]]);
 });
 
 test("the copies of a removed subscription and of a deleted topic stay visible, and arrive after a failover", async () => {
@@ -138,6 +150,9 @@ test("the copies of a removed subscription and of a deleted topic stay visible, 
   expect(await bench.scrape(0)).toContain(
     'kqueuey_subscription_backlog_copies{topic="t",queue="q"} 2',
   );
+  expect((await bench.readCopies()).flatMap(({ backlogs }) => backlogs)).toMatchObject([
+    { labels: { topic: "t", queue: "q" } },
+  ]);
   end();
   bench.awaitRemovals();
   expect(bodiesOf(await bench.drain("q"))).toEqual(["a", "b"]);

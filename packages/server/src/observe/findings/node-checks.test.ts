@@ -29,10 +29,13 @@ const MEMORY: MemoryFacts = {
   heapLimit: 500 * MIB,
   state: 0,
   stateLimit: 200 * MIB,
+  deadLetters: 0,
 };
 const CLUSTER = { roundTrips: [{ peer: 2, ms: 1 }], backupAgeMs: 0, areBackupsFailing: false };
 const HEALTHY: NodeFacts = {
   uptimeMs: HOUR_MS,
+  wallMs: 2 * HOUR_MS,
+  copies: { backlogs: [], lastDrops: [] },
   now: sample(HOUR_MS, { fast: 1 }),
   past: [sample(0)],
   freeBytes: 100 * GIB,
@@ -58,13 +61,15 @@ const roundTrips = (...all: number[]) => ({
 
 test("a healthy leader passes every check, and says for how long it has had evidence", () => {
   expect(findingsOf(1, HEALTHY)).toEqual(
-    Object.keys(NODE_CHECKS).map((kind) => ({
-      kind,
-      severity: "ok",
-      subject: kind === "backup.old" ? "cluster" : "node 1",
-      what: expect.any(String),
-      evidenceMs: HOUR_MS,
-    })),
+    Object.keys(NODE_CHECKS)
+      .filter((kind) => !kind.startsWith("copies."))
+      .map((kind) => ({
+        kind,
+        severity: "ok",
+        subject: kind === "backup.old" ? "cluster" : "node 1",
+        what: expect.any(String),
+        evidenceMs: HOUR_MS,
+      })),
   );
 });
 
@@ -93,6 +98,22 @@ test.each<readonly [string, string, (excess: number) => Partial<NodeFacts>]>([
   ["memory.high", "critical", (excess) => memory({ resident: 900 * MIB + excess })],
   ["heap.high", "warning", (excess) => memory({ heap: 400 * MIB + excess })],
   ["budget.high", "warning", (excess) => memory({ state: 140 * MIB + excess })],
+  ["dead_letters.large", "warning", (excess) => memory({ deadLetters: 50 * MIB + excess })],
+  [
+    "copies.waiting",
+    "warning",
+    (excess) => ({
+      copies: {
+        backlogs: [{ labels: { topic: "t", queue: "q" }, oldestAgeMs: 59_999 + excess }],
+        lastDrops: [],
+      },
+    }),
+  ],
+  [
+    "copies.dropped",
+    "warning",
+    (excess) => ({ copies: { backlogs: [], lastDrops: [["t", HOUR_MS + excess]] } }),
+  ],
   ["memory.overcommitted", "warning", (excess) => memory({ estimate: 1_000 * MIB + excess })],
   ["memory.overcommitted", "warning", (excess) => memory({ heapLimit: 1_000 * MIB + excess })],
   [
@@ -191,6 +212,18 @@ const RAW_ALERTS: readonly (readonly [string, string, (threshold: number) => str
     (part) => `kqueuey_job_memory_bytes > ${part} * kqueuey_job_memory_limit_bytes`,
   ],
   [
+    "dead_letters.large",
+    "KQueueyDeadLettersPileUp",
+    (part) =>
+      `max by (job, cluster, namespace, service) (kqueuey_dead_letter_memory_bytes / kqueuey_job_memory_limit_bytes) > ${part}`,
+  ],
+  [
+    "copies.waiting",
+    "KQueueySubscriptionBacklog",
+    (ms) =>
+      `max by (job, cluster, namespace, service, topic, queue) (kqueuey_subscription_oldest_seconds) > ${ms / 1_000}`,
+  ],
+  [
     "memory.overcommitted",
     "KQueueyMemoryLimitLow",
     () =>
@@ -207,8 +240,8 @@ test("every check has exactly one alert, and the alerts name only existing check
     (expr) => /\bkqueuey_finding\{finding=~?"([^"]+)"/.exec(expr)?.[1]?.split("|") ?? [],
   );
   // KQueueyCallsFail counts the failing calls, KQueueyJobMemoryHigh covers the backlogs, and corruption that the node
-  // cannot repair is a condition.
-  const indirect = ["calls.failing", "backlogs.large", "scrub.corruption"];
+  // cannot repair is a condition. KQueueyCopiesDropped ends half an hour before the finding does.
+  const indirect = ["calls.failing", "backlogs.large", "scrub.corruption", "copies.dropped"];
   expect([...named, ...RAW_ALERTS.map(([kind]) => kind), ...indirect].sort()).toEqual(
     Object.keys(NODE_CHECKS).sort(),
   );

@@ -9,6 +9,8 @@ import {
   type FindingSeverity,
   formatCount,
   formatShortDuration,
+  OLD_COPY_MS,
+  RECENT_DROP_MS,
 } from "@kqueuey/contract";
 import { MEMORY_LOW_PART } from "../diagnoses.ts";
 import type { NodeFacts } from "./node-facts.ts";
@@ -33,7 +35,7 @@ export interface Verdict {
   /** Replaces the advice in the table. */
   readonly next?: string | undefined;
   /** Set if the verdict is not about the node itself. */
-  readonly subject?: "cluster" | "queues";
+  readonly subject?: "cluster" | "queues" | `topic ${string}`;
   /** Further labels of the metric. */
   readonly labels?: Readonly<Record<string, string>>;
 }
@@ -136,6 +138,16 @@ export const NODE_CHECKS: Readonly<Record<string, Check>> = {
       what: `its queues use ${mib(state)} of their memory budget of ${mib(stateLimit)}`,
     }),
   },
+  "dead_letters.large": {
+    severity: "warning",
+    threshold: 0.25,
+    summary: "has dead letters that take a large part of its memory budget",
+    next: "from 80 %, their sources refuse sends: redrive or purge them (kqueuey dlq list), or let them expire: kqueuey queue set QUEUE.dead --retention 14d",
+    judge: ({ memory: { deadLetters, stateLimit } }, threshold) => ({
+      isFound: deadLetters > threshold * stateLimit,
+      what: `uses ${Math.round((100 * deadLetters) / stateLimit)} % of its memory budget for dead letters`,
+    }),
+  },
   "memory.overcommitted": {
     severity: "warning",
     threshold: 1,
@@ -201,6 +213,36 @@ export const NODE_CHECKS: Readonly<Record<string, Check>> = {
     next: "drain or purge them (kqueuey queue purge QUEUE), or add memory",
     judge: ({ diagnoses }) =>
       foundOr("no backlog is using up its memory", diagnoses.memoryHolders.map(aboutQueues)),
+  },
+  // The checks of copies have no result when they pass, because its absence would tell any access key of a problem.
+  "copies.waiting": {
+    severity: "warning",
+    threshold: OLD_COPY_MS,
+    summary: "has copies that wait for their queue",
+    next: "kqueuey topic list",
+    judge: ({ copies }, threshold) =>
+      copies.backlogs
+        .filter(({ oldestAgeMs }) => oldestAgeMs >= threshold)
+        .map(({ labels: { topic, queue }, oldestAgeMs }) => ({
+          isFound: true,
+          subject: `topic ${topic}`,
+          what: `topic ${topic} has copies waiting for queue ${queue}, the oldest for ${formatShortDuration(oldestAgeMs)}`,
+          next: `make the queue available, or delete the copies: kqueuey topic discard ${topic} ${queue}`,
+        })),
+  },
+  "copies.dropped": {
+    severity: "warning",
+    threshold: RECENT_DROP_MS,
+    summary: "has dropped copies",
+    next: "the nodes' log output has the queue and the cause",
+    judge: ({ copies, wallMs }, threshold) =>
+      copies.lastDrops
+        .filter(([, atMs]) => wallMs - atMs < threshold)
+        .map(([topic, atMs]) => ({
+          isFound: true,
+          subject: `topic ${topic}`,
+          what: `topic ${topic} dropped copies ${formatShortDuration(Math.max(0, wallMs - atMs))} ago`,
+        })),
   },
 };
 

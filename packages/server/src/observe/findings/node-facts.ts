@@ -1,11 +1,13 @@
 /** Reads the facts by which a node judges its health. They are read only on request, so an idle node pays nothing. */
 import { getHeapStatistics } from "node:v8";
 import type { MonotonicMs } from "@kqueuey/base";
+import { isManagedQueue } from "@kqueuey/queue";
 import { METADATA_GROUP, type NodeEngine } from "@kqueuey/replica";
 import { lastBackup } from "../../broker/settings/last-backup.ts";
 import { nodeClock } from "../../host/clock.ts";
 import { memoryLimits } from "../../host/memory.ts";
 import type { Diagnoses } from "../diagnoses.ts";
+import { type CopyFacts, readCopyFacts } from "../metrics/topic-metrics.ts";
 import { findLargestStored, type StoredBytes } from "./largest-stored.ts";
 import type { NodeHistory, Sample } from "./node-history.ts";
 
@@ -40,11 +42,14 @@ export interface MemoryFacts {
   /** The state of all replicas, and its budget. */
   readonly state: number;
   readonly stateLimit: number;
+  /** The part of the state that the messages in dead-letter queues take. */
+  readonly deadLetters: number;
 }
 
 /** The state of a node at one time. */
 export interface NodeFacts {
   readonly uptimeMs: number;
+  readonly wallMs: number;
   readonly now: Sample;
   /** Earlier samples, oldest first. */
   readonly past: readonly Sample[];
@@ -62,6 +67,7 @@ export interface NodeFacts {
     readonly group: number;
     readonly entries: number;
   }[];
+  readonly copies: CopyFacts;
   /** Only the leader of group 0 has these facts. */
   readonly cluster: ClusterFacts | undefined;
   readonly diagnoses: Pick<Diagnoses, "failingCalls" | "memoryHolders">;
@@ -80,10 +86,12 @@ interface ClusterFacts {
 /** Reads the current facts. */
 export async function readNodeFacts(sources: FactSources): Promise<NodeFacts> {
   const freeBytes = await withDiskTimeout(sources.freeBytes());
+  const copies = await readCopyFacts(sources);
   const { engine, history } = sources;
   const nowMs = sources.monotonicMs();
   return {
     uptimeMs: nowMs - history.startedAtMs,
+    wallMs: nodeClock.nowMs(),
     now: history.read(nowMs),
     past: history.samples,
     freeBytes,
@@ -94,6 +102,7 @@ export async function readNodeFacts(sources: FactSources): Promise<NodeFacts> {
     erasureOverdueMs: engine.erasure?.overdueMs,
     cutPeers: engine.replica(METADATA_GROUP) === undefined ? [] : engine.health.cutPeers(),
     lags: readLags(engine),
+    copies,
     cluster: readClusterFacts(engine, nowMs),
     diagnoses: sources.diagnoses,
   };
@@ -126,7 +135,27 @@ function readMemory({ engine, edges, memoryBudgetBytes }: FactSources): MemoryFa
     heapLimit: heapBytes,
     state: retainedBytes,
     stateLimit: Math.min(budgetBytes, processBytes),
+    deadLetters: readDeadLetterBytes(engine),
   };
+}
+
+/** A follower stores the same messages as its leader, so the dead letters of all replicas count. */
+export function readDeadLetterBytes(engine: NodeEngine): number {
+  const catalogue = engine.replica(METADATA_GROUP)?.machine;
+  if (catalogue === undefined) return 0;
+  const named = new Set([
+    ...catalogue.queueIds().map((id) => catalogue.attributes(id)?.deadLetter?.queueId),
+    ...catalogue.remoteQueues.deadLetterSources.keys(),
+    ...catalogue.subscriptions.deadLetterQueues(),
+  ]);
+  let bytes = 0;
+  for (const { machine } of engine.replicas()) {
+    for (const { publicId, backlog } of machine.meter.holders.values()) {
+      if (named.has(publicId) || isManagedQueue(catalogue.catalogueEntry(publicId)?.name ?? ""))
+        bytes += backlog;
+    }
+  }
+  return bytes;
 }
 
 function readLags(engine: NodeEngine): NodeFacts["lags"] {

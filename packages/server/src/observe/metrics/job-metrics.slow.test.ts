@@ -4,6 +4,7 @@ import { expect, test, vi } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
 import { context, FIFO, message, numbered } from "../../../test/partition-bench.ts";
 import { ExpiryLog } from "../expiry-log.ts";
+import { readDeadLetterBytes } from "../findings/node-facts.ts";
 import { Exposition } from "./exposition.ts";
 import { addLedQueueMetrics } from "./queue-metrics.ts";
 
@@ -93,31 +94,28 @@ test("beyond the limit of queues, only the size of a dead-letter queue is export
   expect(await scrape(bench, /_dead_letters/)).toHaveLength(1);
 });
 
-test("every node exports the metered memory of dead letters, which grows with their reasons", async () => {
+test("every node measures the memory of dead letters, which grows with their reasons", async () => {
   const bench = new JobBench({ nodes: 3 });
-  const read = (): Promise<number[]> =>
-    Promise.all(
-      bench.cluster.nodes.map(async (node) => {
-        for (const { machine } of node.engine.replicas()) machine.meter.update();
-        const [line = ""] = await scrape(bench, /^kqueuey_dead_letter_memory_bytes/, 0, node);
-        return Number(line.split(" ")[1]);
-      }),
-    );
+  const read = (): number[] =>
+    bench.cluster.nodes.map(({ engine }) => {
+      for (const { machine } of engine.replicas()) machine.meter.update();
+      return readDeadLetterBytes(engine);
+    });
   const fail = async (failure: string): Promise<number> => {
     await bench.sendOne("q", "job");
     await bench.release("q", await bench.receiveOne("q"), { failure, isFinal: true });
     bench.settle();
-    return Math.min(...(await read()));
+    return Math.min(...read());
   };
   await bench.create("q", { jobs: { attempts: 5 } });
   await bench.create("live");
   await bench.sendEach("live", ["a"]);
-  expect(await read()).toEqual([0, 0, 0]);
+  expect(read()).toEqual([0, 0, 0]);
   const [first, short, long] = [await fail("x"), await fail("x"), await fail("x".repeat(250))];
   expect(long - short).toBeGreaterThan(short - first + 200);
   await bench.set("q", { jobs: { attempts: 0 } });
   bench.settle();
-  expect(Math.min(...(await read()))).toBe(long);
+  expect(Math.min(...read())).toBe(long);
 });
 
 test("run times, workers and the oldest running job are exported, and start at 0", async () => {

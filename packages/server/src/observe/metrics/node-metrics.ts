@@ -180,6 +180,7 @@ function addProcessMetrics(
   exposition.add("kqueuey_memory_budget_bytes", memory.estimate);
   exposition.add("kqueuey_job_memory_bytes", memory.state);
   exposition.add("kqueuey_job_memory_limit_bytes", memory.stateLimit);
+  exposition.add("kqueuey_dead_letter_memory_bytes", memory.deadLetters);
   exposition.add("kqueuey_memory_limit_bytes", memory.limit);
   exposition.add("kqueuey_heap_limit_bytes", memory.heapLimit);
   exposition.add("kqueuey_heap_used_bytes", memory.heap);

@@ -70,7 +70,7 @@ const IN_GROUP_0_MAX = 10;
 /** The number of queues whose messages in transit are reported even if the scrape asks for fewer queues. */
 const IN_TRANSIT_QUEUES_MIN = 10;
 
-/** Adds the metrics of the queues in the groups that this node leads, and the memory of its dead letters. */
+/** Adds the metrics of the queues in the groups that this node leads. */
 export async function addLedQueueMetrics(
   exposition: Exposition,
   sources: QueueMetricSources,
@@ -86,6 +86,7 @@ export async function addLedQueueMetrics(
   if (led.length > 0 || waiting > 0) exposition.add("kqueuey_receives_waiting", waiting);
   if (catalogue === undefined) return;
   addTransitMetrics(exposition, sources, selection);
+  if (led.length === 0) return;
   const own = await readLoads(catalogue.machine);
   const remote = await readRemoteQueues(catalogue.machine);
   const deadLetterQueues = new Set([
@@ -93,8 +94,6 @@ export async function addLedQueueMetrics(
     ...remote.queues.values(),
     ...catalogue.machine.subscriptions.deadLetterQueues(),
   ]);
-  addDeadLetterMemory(exposition, engine, new Set([...deadLetterQueues, ...remote.managed]));
-  if (led.length === 0) return;
   if (led.includes(catalogue)) addCatalogueMetrics(exposition, { own, remote });
   const isCurrent = ({ id }: QueueStats): boolean =>
     remote.queues.has(id) || remote.partitions.has(id);
@@ -147,19 +146,6 @@ export async function addLedQueueMetrics(
     await yieldToEventLoop();
     addQueueMetrics(exposition, reported.slice(at, at + QUEUES_PER_BATCH), context);
   }
-}
-
-/** A follower stores the same messages as its leader, so all replicas count against this node's budget. */
-function addDeadLetterMemory(
-  exposition: Exposition,
-  engine: NodeEngine,
-  deadLetterQueues: ReadonlySet<number>,
-): void {
-  let bytes = 0;
-  for (const { machine } of engine.replicas())
-    for (const { publicId, backlog } of machine.meter.holders.values())
-      if (deadLetterQueues.has(publicId)) bytes += backlog;
-  exposition.add("kqueuey_dead_letter_memory_bytes", bytes);
 }
 
 function addTotals(exposition: Exposition, loads: readonly QueueStats[]): void {

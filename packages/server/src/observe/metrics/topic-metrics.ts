@@ -27,13 +27,41 @@ interface LedTopic {
 
 /** A subscription of such a topic. */
 interface LedSubscription {
-  readonly labels: Labels & { readonly queue: string };
+  readonly labels: Labels & { readonly topic: string; readonly queue: string };
   readonly isDraining: boolean;
   readonly counts: CopyCounts["subscriptions"][number];
 }
 
 /** The waiting copies of all subscriptions with the same names, including removed ones and those of deleted topics. */
 type Backlog = CopyCounts["backlog"] & Pick<LedSubscription, "labels">;
+
+/** The waiting and the dropped copies that a node knows of, including those of deleted topics. */
+export interface CopyFacts {
+  /** The oldest backlogs in the groups that the node leads, the oldest first. */
+  readonly backlogs: readonly Pick<Backlog, "labels" | "oldestAgeMs">[];
+  /** The topics that have dropped a copy most recently, with the wall-clock time of that drop. */
+  readonly lastDrops: readonly (readonly [topic: string, atMs: number])[];
+}
+
+/** Reads the same backlogs and drops for the node's findings that every scrape reports for the alerts. */
+export async function readCopyFacts(sources: QueueMetricSources): Promise<CopyFacts> {
+  const catalogue = sources.engine.replica(METADATA_GROUP);
+  if (catalogue === undefined) return { backlogs: [], lastDrops: [] };
+  const backlogs = new Map<string, Backlog>();
+  const lastDrops = new Map<string, number>();
+  await forEachLedTopic(sources, catalogue, (led) => {
+    recordDrop(lastDrops, led.topic.name, led.counts.lastDropAtMs);
+    for (const subscription of subscriptionsOf(led, catalogue))
+      recordBacklog(backlogs, subscription);
+  });
+  const oldest = new PartialSort<Backlog>(ALERTED_MIN, (a, b) => b.oldestAgeMs - a.oldestAgeMs);
+  await forEachInBatches(nodeHost, backlogs.values(), (backlog) => oldest.add(backlog));
+  const replicas = [...sources.engine.replicas()];
+  return {
+    backlogs: oldest.sorted(),
+    lastDrops: await findLastDrops(replicas, lastDrops, ALERTED_MIN),
+  };
+}
 
 /** Adds the metrics of topics. The scrape's limit on queues also applies to topics, and to subscriptions. */
 export async function addTopicMetrics(
@@ -69,7 +97,10 @@ export async function addTopicMetrics(
   });
   const replicas = [...sources.engine.replicas()];
   addDropCounters(exposition, replicas, topicCount > 0);
-  await addLastDrops(exposition, replicas, lastDrops, Math.max(queuesMax, ALERTED_MIN));
+  const recent = await findLastDrops(replicas, lastDrops, Math.max(queuesMax, ALERTED_MIN));
+  await forEachInBatches(nodeHost, recent, ([topic, atMs]) =>
+    exposition.add("kqueuey_topic_last_drop_timestamp_seconds", atMs / 1_000, { topic }),
+  );
   await forEachSeries(busiest.sorted(), ({ labels, counts }) =>
     exposition.add("kqueuey_topic_published_total", counts.published, labels),
   );
@@ -151,20 +182,17 @@ function addDropCounters(
 }
 
 /** A topic's own counters survive a restart, and the replica's tally survives the deletion of the topic. */
-async function addLastDrops(
-  exposition: Exposition,
+async function findLastDrops(
   replicas: readonly Replica[],
   lastDrops: Map<string, number>,
   topicsMax: number,
-): Promise<void> {
+): Promise<CopyFacts["lastDrops"]> {
   for (const { machine } of replicas)
     for (const [name, atMs] of machine.topics.undeliverable.lastDrops)
       recordDrop(lastDrops, topicNameOf(name), atMs);
   const recent = new PartialSort<[string, number]>(topicsMax, (a, b) => b[1] - a[1]);
   await forEachInBatches(nodeHost, lastDrops, (drop) => recent.add(drop));
-  await forEachInBatches(nodeHost, recent.sorted(), ([topic, atMs]) =>
-    exposition.add("kqueuey_topic_last_drop_timestamp_seconds", atMs / 1_000, { topic }),
-  );
+  return recent.sorted();
 }
 
 function recordDrop(lastDrops: Map<string, number>, topic: string, atMs: number): void {
