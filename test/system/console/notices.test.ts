@@ -118,7 +118,7 @@ test("the native API accepts the word with which the console names the state `re
 });
 
 test("a group whose first message was postponed is listed as blocked, unlike one behind an available message", async () => {
-  const queue = "ordered.fifo";
+  const queue = "postponed.fifo";
   const fifo = { contentBasedDeduplication: true, deduplicationScope: "queue" } as const;
   await client.createQueue(queue, { attributes: { fifo } });
   const ordered = client.queue(queue);
