@@ -6,6 +6,7 @@ import { type ErrorCode, type ErrorDetails, KQueueyError } from "./errors.ts";
 
 /** A cause of an error to which clients react. */
 export type ErrorReason =
+  | "ambiguous-name"
   | "backlog-full"
   | "batch-changed"
   | "batch-expired"
@@ -21,6 +22,7 @@ export type ErrorReason =
 
 const REASONS: Readonly<Record<ErrorReason, { readonly code: ErrorCode; readonly text: RegExp }>> =
   {
+    "ambiguous-name": { code: "INVALID_ARGUMENT", text: /^the name \S+ is ambiguous/ },
     "backlog-full": { code: "THROTTLED", text: /^the backlog of / },
     "batch-changed": { code: "UNSAFE", text: /^the batch key was used / },
     "batch-expired": { code: "UNSAFE", text: /^the batch key is more than / },

@@ -116,6 +116,8 @@ export const METHOD = {
   discardBacklog: 72,
   completeBatch: 73,
   getQueueHealth: 74,
+  describeDeadLetters: 75,
+  deleteDeadLetters: 76,
 } as const;
 
 /** The name of a stream method. */

@@ -159,7 +159,9 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 25,
-    schemas: "8806c41766730802",
-    summary: "Findings, GetQueueHealth, and the failed messages of a queue.",
+    schemas: "f5a6d92642a802c1",
+    summary:
+      "Findings, GetQueueHealth, the failed messages of a queue, " +
+      "selections and exact counts of dead letters, and what a move task has left.",
   },
 ];

@@ -18,8 +18,10 @@ export type UntypedHandler = (
   request: Message,
 ) => Promise<MessageInitShape<DescMessage>>;
 
+type ServedMethod = Exclude<SchemaMethod, "describeDeadLetters" | "deleteDeadLetters">;
+
 /** The handler of each method. */
-export const HANDLERS: Handlers<SchemaMethod> = {
+export const HANDLERS: Handlers<ServedMethod> = {
   ...ADMINISTRATION_HANDLERS,
   ...FIND_HANDLERS,
   ...INSPECTION_HANDLERS,
@@ -32,7 +34,7 @@ export const HANDLERS: Handlers<SchemaMethod> = {
 export function bindHandlers<T>(
   bind: (method: DescMethodUnary, handle: UntypedHandler) => T,
 ): Readonly<Record<SchemaMethod, T>> {
-  const names = Object.keys(HANDLERS).filter((name): name is SchemaMethod => name in HANDLERS);
+  const names = Object.keys(HANDLERS).filter((name): name is ServedMethod => name in HANDLERS);
   const entries = names.map((name) => [name, bind(RPC[name], HANDLERS[name] as UntypedHandler)]);
   return Object.fromEntries(entries);
 }

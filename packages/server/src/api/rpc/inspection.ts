@@ -40,7 +40,10 @@ const STATS_LIMIT_DEFAULT = 100;
 
 /** The handlers of InspectService. */
 export const INSPECTION_HANDLERS: Handlers<
-  Exclude<keyof typeof InspectService.method, "findMessages" | "getQueueHealth">
+  Exclude<
+    keyof typeof InspectService.method,
+    "describeDeadLetters" | "findMessages" | "getQueueHealth"
+  >
 > = {
   async peekMessages(broker, caller, request) {
     const context = contextFor(caller, request.queue, "");

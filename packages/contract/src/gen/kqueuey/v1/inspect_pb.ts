@@ -6,6 +6,8 @@ import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegen
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { Finding } from "./finding_pb.ts";
 import { file_kqueuey_v1_finding } from "./finding_pb.ts";
+import type { DeadLetterSelection } from "./job_types_pb.ts";
+import { file_kqueuey_v1_job_types } from "./job_types_pb.ts";
 import type { ExplainMessageRequestSchema, ExplainMessageResponseSchema, PeekedMessage, PeekMessagesRequestSchema, PeekMessagesResponseSchema } from "./look_pb.ts";
 import { file_kqueuey_v1_look } from "./look_pb.ts";
 import type { Message } from "@bufbuild/protobuf";
@@ -14,7 +16,120 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/inspect.proto.
  */
 export const file_kqueuey_v1_inspect: GenFile = /*@__PURE__*/
-  fileDesc("ChhrcXVldWV5L3YxL2luc3BlY3QucHJvdG8SCmtxdWV1ZXkudjEijgEKFUxpc3RRdWV1ZVN0YXRzUmVxdWVzdBIOCgZzZWFyY2gYASABKAkSDAoEc29ydBgCIAEoCRISCgpkZXNjZW5kaW5nGAMgASgIEg4KBm9mZnNldBgEIAEoDRINCgVsaW1pdBgFIAEoDRIOCgZxdWV1ZXMYBiADKAkSFAoMb21pdF9tYW5hZ2VkGAcgASgIIs0BChZMaXN0UXVldWVTdGF0c1Jlc3BvbnNlEiYKBnF1ZXVlcxgBIAMoCzIWLmtxdWV1ZXkudjEuUXVldWVTdGF0cxINCgVmb3VuZBgCIAEoDRIlCgV0b3RhbBgDIAEoCzIWLmtxdWV1ZXkudjEuUXVldWVTdGF0cxITCgtxdWV1ZV9jb3VudBgEIAEoDRIwCgtvd25lcl90b3RhbBgFIAEoCzIWLmtxdWV1ZXkudjEuUXVldWVTdGF0c0gAiAEBQg4KDF9vd25lcl90b3RhbCKgBQoKUXVldWVTdGF0cxINCgVxdWV1ZRgBIAEoCRIRCglhdmFpbGFibGUYAiABKA0SEQoJaW5fZmxpZ2h0GAMgASgNEg8KB2RlbGF5ZWQYBCABKA0SEQoJb2xkZXN0X21zGAUgASgEEhcKD3NlbnRfcGVyX3NlY29uZBgGIAEoARIbChNyZWNlaXZlZF9wZXJfc2Vjb25kGAcgASgBEhoKEmRlbGV0ZWRfcGVyX3NlY29uZBgIIAEoARIYChByZWNlaXZlc193YWl0aW5nGAkgASgNEhEKCWlzX3BhdXNlZBgKIAEoCBIeChFkZWFkX2xldHRlcl9xdWV1ZRgLIAEoCUgAiAEBEg8KB2V4cGlyZWQYDCABKAQSHwoSbGFzdF9leHBpcmVkX2F0X21zGA0gASgESAGIAQESGQoRZmFpbGVkX3Blcl9zZWNvbmQYDiABKAESFAoMZGVhZF9sZXR0ZXJzGA8gASgNEg8KB3dvcmtlcnMYECABKA0SEgoKbGltaXRlZF9ieRgRIAEoCRIXCg9yZWNlbnRfZmFpbHVyZXMYEiABKA0SGQoRcmVjZW50X2RlbGl2ZXJpZXMYEyABKA0SFwoPcmVjZW50X2V4cGlyaWVzGBQgASgNEiAKE2xhc3RfZXhwaXJlZF9hZ29fbXMYFSABKARIAogBARIUCgxtYXhfbWVzc2FnZXMYFiABKA0SFgoOaXNfYXVkaXRfcXVldWUYFyABKAgSFwoPc3RhbGxlZF9wYXJlbnRzGBggASgNEhcKD2ZhaWxlZF9tZXNzYWdlcxgZIAEoDUIUChJfZGVhZF9sZXR0ZXJfcXVldWVCFQoTX2xhc3RfZXhwaXJlZF9hdF9tc0IWChRfbGFzdF9leHBpcmVkX2Fnb19tcyI2ChVHZXRRdWV1ZUhlYWx0aFJlcXVlc3QSDQoFcXVldWUYASABKAkSDgoGc2VhcmNoGAIgASgJIqcDChZHZXRRdWV1ZUhlYWx0aFJlc3BvbnNlEioKCGZpbmRpbmdzGAEgAygLMhgua3F1ZXVleS52MS5RdWV1ZUZpbmRpbmcSIgoFbm90ZXMYAiADKAsyEy5rcXVldWV5LnYxLkZpbmRpbmcSEwoLcXVldWVfY291bnQYAyABKA0SFwoPZGlhZ25vc2VkX2NvdW50GAQgASgNEhcKD2F0dGVudGlvbl9jb3VudBgFIAEoDRIVCg11bmtub3duX2NvdW50GAYgASgNEhcKCmNvdW50ZWRfbXMYByABKARIAIgBARIqCghmYWlsdXJlcxgIIAEoCzIYLmtxdWV1ZXkudjEuUXVldWVSYW5raW5nEi4KDGRlYWRfbGV0dGVycxgJIAEoCzIYLmtxdWV1ZXkudjEuUXVldWVSYW5raW5nEigKBm9sZGVzdBgKIAEoCzIYLmtxdWV1ZXkudjEuUXVldWVSYW5raW5nEjEKD3dpdGhvdXRfd29ya2VycxgLIAEoCzIYLmtxdWV1ZXkudjEuUXVldWVSYW5raW5nQg0KC19jb3VudGVkX21zImcKDFF1ZXVlRmluZGluZxIkCgdmaW5kaW5nGAEgASgLMhMua3F1ZXVleS52MS5GaW5kaW5nEg0KBWNhdXNlGAIgASgJEg0KBWZhY3RzGAMgASgJEhMKC2lzX2V4cGVjdGVkGAQgASgIIkUKDFF1ZXVlUmFua2luZxImCgZxdWV1ZXMYASADKAsyFi5rcXVldWV5LnYxLlF1ZXVlU3RhdHMSDQoFY291bnQYAiABKA0iPQoWR2V0UXVldWVIaXN0b3J5UmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIUCgxvbWl0X21hbmFnZWQYAiABKAgiQwoXR2V0UXVldWVIaXN0b3J5UmVzcG9uc2USKAoHc2FtcGxlcxgBIAMoCzIXLmtxdWV1ZXkudjEuUXVldWVTYW1wbGUi0wEKC1F1ZXVlU2FtcGxlEg0KBWF0X21zGAEgASgEEhEKCWF2YWlsYWJsZRgCIAEoDRIRCglpbl9mbGlnaHQYAyABKA0SDwoHZGVsYXllZBgEIAEoDRIRCglvbGRlc3RfbXMYBSABKAQSFwoPc2VudF9wZXJfc2Vjb25kGAYgASgBEhsKE3JlY2VpdmVkX3Blcl9zZWNvbmQYByABKAESGgoSZGVsZXRlZF9wZXJfc2Vjb25kGAggASgBEhkKEWZhaWxlZF9wZXJfc2Vjb25kGAkgASgBIjsKGExpc3RNZXNzYWdlR3JvdXBzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIQCghncm91cF9pZBgCIAEoCSJXChlMaXN0TWVzc2FnZUdyb3Vwc1Jlc3BvbnNlEigKBmdyb3VwcxgBIAMoCzIYLmtxdWV1ZXkudjEuTWVzc2FnZUdyb3VwEhAKCGhhc19tb3JlGAIgASgIIoUBCgxNZXNzYWdlR3JvdXASEAoIZ3JvdXBfaWQYASABKAkSEAoIbWVzc2FnZXMYAiABKA0SEQoJaW5fZmxpZ2h0GAMgASgNEhIKCmxpbWl0ZWRfYnkYBCABKAkSGQoMcmVtYWluaW5nX21zGAUgASgESACIAQFCDwoNX3JlbWFpbmluZ19tcyJzChNGaW5kTWVzc2FnZXNSZXF1ZXN0EgwKBHRleHQYASABKAkSCgoCYnkYAiABKAkSDgoGcXVldWVzGAMgAygJEhAKCHNpbmNlX21zGAQgASgEEhAKCHVudGlsX21zGAUgASgEEg4KBmN1cnNvchgGIAEoCSKhAQoURmluZE1lc3NhZ2VzUmVzcG9uc2USKQoHbWF0Y2hlcxgBIAMoCzIYLmtxdWV1ZXkudjEuRm91bmRNZXNzYWdlEiMKBGdhcHMYAiADKAsyFS5rcXVldWV5LnYxLlNlYXJjaEdhcBIQCghleGFtaW5lZBgDIAEoDRIXCg9xdWV1ZXNfc2VhcmNoZWQYBCABKA0SDgoGY3Vyc29yGAUgASgJImgKDEZvdW5kTWVzc2FnZRINCgVxdWV1ZRgBIAEoCRINCgVzdGF0ZRgCIAEoCRIOCgZob2xkZXIYAyABKAkSKgoHbWVzc2FnZRgEIAEoCzIZLmtxdWV1ZXkudjEuUGVla2VkTWVzc2FnZSI5CglTZWFyY2hHYXASDgoGcmVhc29uGAEgASgJEg4KBnF1ZXVlcxgCIAMoCRIMCgR0ZXh0GAMgASgJIiMKEkxpc3RXb3JrZXJzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCSKEAQoTTGlzdFdvcmtlcnNSZXNwb25zZRIoCgd3b3JrZXJzGAEgAygLMhcua3F1ZXVleS52MS5RdWV1ZVdvcmtlchIQCghoYXNfbW9yZRgCIAEoCBIoCgR3b3JrGAMgASgLMhUua3F1ZXVleS52MS5RdWV1ZVdvcmtIAIgBAUIHCgVfd29yayIqChlMaXN0Q2x1c3RlcldvcmtlcnNSZXF1ZXN0Eg0KBWFmdGVyGAEgASgJIoUBChpMaXN0Q2x1c3RlcldvcmtlcnNSZXNwb25zZRIoCgd3b3JrZXJzGAEgAygLMhcua3F1ZXVleS52MS5RdWV1ZVdvcmtlchIXCgpuZXh0X2FmdGVyGAIgASgJSACIAQESFQoNaXNfaW5jb21wbGV0ZRgDIAEoCEINCgtfbmV4dF9hZnRlciLRAgoJUXVldWVXb3JrEhMKC29ic2VydmVkX21zGAEgASgEEiEKFGxhc3RfZmluaXNoZWRfYWdvX21zGAIgASgESACIAQESGAoLbWVhbl9ydW5fbXMYAyABKARIAYgBARIbCg5sb25nZXN0X3J1bl9tcxgEIAEoBEgCiAEBEg8KB3J1bm5pbmcYBSABKA0SLwoKb2xkZXN0X2pvYhgGIAEoCzIWLmtxdWV1ZXkudjEuUnVubmluZ0pvYkgDiAEBEiMKBXRvdGFsGAcgASgLMhQua3F1ZXVleS52MS5Ib3N0V29yaxIjCgVob3N0cxgIIAMoCzIULmtxdWV1ZXkudjEuSG9zdFdvcmtCFwoVX2xhc3RfZmluaXNoZWRfYWdvX21zQg4KDF9tZWFuX3J1bl9tc0IRCg9fbG9uZ2VzdF9ydW5fbXNCDQoLX29sZGVzdF9qb2IihwIKCEhvc3RXb3JrEgwKBGhvc3QYASABKAkSEAoIZmluaXNoZWQYAiABKA0SDgoGZmFpbGVkGAMgASgNEg8KB2NyYXNoZXMYBCABKA0SIAoTbGFzdF9jcmFzaGVkX2Fnb19tcxgFIAEoBEgAiAEBEhwKFGNvbnNlY3V0aXZlX2ZhaWx1cmVzGAYgASgNEhQKDGxhc3RfZmFpbHVyZRgHIAEoCRIfChJsYXN0X2ZhaWxlZF9hZ29fbXMYCCABKARIAYgBARIUCgxmYWlsaW5nX2pvYnMYCSABKA1CFgoUX2xhc3RfY3Jhc2hlZF9hZ29fbXNCFQoTX2xhc3RfZmFpbGVkX2Fnb19tcyJDCgpSdW5uaW5nSm9iEg0KBXF1ZXVlGAEgASgJEhIKCm1lc3NhZ2VfaWQYAiABKAkSEgoKcnVubmluZ19tcxgDIAEoBCLPAgoLUXVldWVXb3JrZXISDAoEbmFtZRgBIAEoCRIYChBsYXN0X3NlZW5fYWdvX21zGAIgASgEEg8KB2lzX2J1c3kYAyABKAgSDAoEaG9zdBgEIAEoCRIbCg5zdGFydGVkX2Fnb19tcxgFIAEoBEgAiAEBEhgKC2NvbmN1cnJlbmN5GAYgASgNSAGIAQESDgoGcXVldWVzGAcgAygJEg8KB3J1bm5pbmcYCCABKA0SDwoHYWJvcnRlZBgJIAEoDRIvCgpvbGRlc3Rfam9iGAogASgLMhYua3F1ZXVleS52MS5SdW5uaW5nSm9iSAKIAQESFwoPcmVjZW50X2ZhaWx1cmVzGAsgASgNEhQKDGxhc3RfZmFpbHVyZRgMIAEoCUIRCg9fc3RhcnRlZF9hZ29fbXNCDgoMX2NvbmN1cnJlbmN5Qg0KC19vbGRlc3Rfam9iMpAHCg5JbnNwZWN0U2VydmljZRJRCgxQZWVrTWVzc2FnZXMSHy5rcXVldWV5LnYxLlBlZWtNZXNzYWdlc1JlcXVlc3QaIC5rcXVldWV5LnYxLlBlZWtNZXNzYWdlc1Jlc3BvbnNlElcKDkV4cGxhaW5NZXNzYWdlEiEua3F1ZXVleS52MS5FeHBsYWluTWVzc2FnZVJlcXVlc3QaIi5rcXVldWV5LnYxLkV4cGxhaW5NZXNzYWdlUmVzcG9uc2USVwoOTGlzdFF1ZXVlU3RhdHMSIS5rcXVldWV5LnYxLkxpc3RRdWV1ZVN0YXRzUmVxdWVzdBoiLmtxdWV1ZXkudjEuTGlzdFF1ZXVlU3RhdHNSZXNwb25zZRJaCg9XYXRjaFF1ZXVlU3RhdHMSIS5rcXVldWV5LnYxLkxpc3RRdWV1ZVN0YXRzUmVxdWVzdBoiLmtxdWV1ZXkudjEuTGlzdFF1ZXVlU3RhdHNSZXNwb25zZTABElcKDkdldFF1ZXVlSGVhbHRoEiEua3F1ZXVleS52MS5HZXRRdWV1ZUhlYWx0aFJlcXVlc3QaIi5rcXVldWV5LnYxLkdldFF1ZXVlSGVhbHRoUmVzcG9uc2USWgoPR2V0UXVldWVIaXN0b3J5EiIua3F1ZXVleS52MS5HZXRRdWV1ZUhpc3RvcnlSZXF1ZXN0GiMua3F1ZXVleS52MS5HZXRRdWV1ZUhpc3RvcnlSZXNwb25zZRJgChFMaXN0TWVzc2FnZUdyb3VwcxIkLmtxdWV1ZXkudjEuTGlzdE1lc3NhZ2VHcm91cHNSZXF1ZXN0GiUua3F1ZXVleS52MS5MaXN0TWVzc2FnZUdyb3Vwc1Jlc3BvbnNlEk4KC0xpc3RXb3JrZXJzEh4ua3F1ZXVleS52MS5MaXN0V29ya2Vyc1JlcXVlc3QaHy5rcXVldWV5LnYxLkxpc3RXb3JrZXJzUmVzcG9uc2USYwoSTGlzdENsdXN0ZXJXb3JrZXJzEiUua3F1ZXVleS52MS5MaXN0Q2x1c3RlcldvcmtlcnNSZXF1ZXN0GiYua3F1ZXVleS52MS5MaXN0Q2x1c3RlcldvcmtlcnNSZXNwb25zZRJRCgxGaW5kTWVzc2FnZXMSHy5rcXVldWV5LnYxLkZpbmRNZXNzYWdlc1JlcXVlc3QaIC5rcXVldWV5LnYxLkZpbmRNZXNzYWdlc1Jlc3BvbnNlQhZaFGtxdWV1ZXkvdjE7a3F1ZXVleXYxYgZwcm90bzM", [file_kqueuey_v1_finding, file_kqueuey_v1_look]);
+  fileDesc("ChhrcXVldWV5L3YxL2luc3BlY3QucHJvdG8SCmtxdWV1ZXkudjEifgoaRGVzY3JpYmVEZWFkTGV0dGVyc1JlcXVlc3QSDQoFcXVldWUYASABKAkSDgoGc291cmNlGAIgASgJEg0KBXN0b3JlGAMgASgJEhwKFG9ubHlfZGVsZXRlZF9zb3VyY2VzGAQgASgIEhQKDGlzX2Zvcl9wdXJnZRgFIAEoCCLpAQobRGVzY3JpYmVEZWFkTGV0dGVyc1Jlc3BvbnNlEjcKCXNlbGVjdGlvbhgBIAEoCzIfLmtxdWV1ZXkudjEuRGVhZExldHRlclNlbGVjdGlvbkgAiAEBEg0KBWNvdW50GAIgASgNEiwKB3NvdXJjZXMYAyADKAsyGy5rcXVldWV5LnYxLkRlYWRMZXR0ZXJDb3VudBIWCg5vdGhlcl9tZXNzYWdlcxgEIAEoDRIuCgllbHNld2hlcmUYBSADKAsyGy5rcXVldWV5LnYxLkRlYWRMZXR0ZXJDb3VudEIMCgpfc2VsZWN0aW9uIl0KD0RlYWRMZXR0ZXJDb3VudBINCgVzdG9yZRgBIAEoCRIMCgRraW5kGAIgASgJEhMKBnNvdXJjZRgDIAEoCUgAiAEBEg0KBWNvdW50GAQgASgNQgkKB19zb3VyY2UijgEKFUxpc3RRdWV1ZVN0YXRzUmVxdWVzdBIOCgZzZWFyY2gYASABKAkSDAoEc29ydBgCIAEoCRISCgpkZXNjZW5kaW5nGAMgASgIEg4KBm9mZnNldBgEIAEoDRINCgVsaW1pdBgFIAEoDRIOCgZxdWV1ZXMYBiADKAkSFAoMb21pdF9tYW5hZ2VkGAcgASgIIs0BChZMaXN0UXVldWVTdGF0c1Jlc3BvbnNlEiYKBnF1ZXVlcxgBIAMoCzIWLmtxdWV1ZXkudjEuUXVldWVTdGF0cxINCgVmb3VuZBgCIAEoDRIlCgV0b3RhbBgDIAEoCzIWLmtxdWV1ZXkudjEuUXVldWVTdGF0cxITCgtxdWV1ZV9jb3VudBgEIAEoDRIwCgtvd25lcl90b3RhbBgFIAEoCzIWLmtxdWV1ZXkudjEuUXVldWVTdGF0c0gAiAEBQg4KDF9vd25lcl90b3RhbCL2BQoKUXVldWVTdGF0cxINCgVxdWV1ZRgBIAEoCRIRCglhdmFpbGFibGUYAiABKA0SEQoJaW5fZmxpZ2h0GAMgASgNEg8KB2RlbGF5ZWQYBCABKA0SEQoJb2xkZXN0X21zGAUgASgEEhcKD3NlbnRfcGVyX3NlY29uZBgGIAEoARIbChNyZWNlaXZlZF9wZXJfc2Vjb25kGAcgASgBEhoKEmRlbGV0ZWRfcGVyX3NlY29uZBgIIAEoARIYChByZWNlaXZlc193YWl0aW5nGAkgASgNEhEKCWlzX3BhdXNlZBgKIAEoCBIeChFkZWFkX2xldHRlcl9xdWV1ZRgLIAEoCUgAiAEBEg8KB2V4cGlyZWQYDCABKAQSHwoSbGFzdF9leHBpcmVkX2F0X21zGA0gASgESAGIAQESGQoRZmFpbGVkX3Blcl9zZWNvbmQYDiABKAESFAoMZGVhZF9sZXR0ZXJzGA8gASgNEg8KB3dvcmtlcnMYECABKA0SEgoKbGltaXRlZF9ieRgRIAEoCRIXCg9yZWNlbnRfZmFpbHVyZXMYEiABKA0SGQoRcmVjZW50X2RlbGl2ZXJpZXMYEyABKA0SFwoPcmVjZW50X2V4cGlyaWVzGBQgASgNEiAKE2xhc3RfZXhwaXJlZF9hZ29fbXMYFSABKARIAogBARIUCgxtYXhfbWVzc2FnZXMYFiABKA0SFgoOaXNfYXVkaXRfcXVldWUYFyABKAgSFwoPc3RhbGxlZF9wYXJlbnRzGBggASgNEhcKD2ZhaWxlZF9tZXNzYWdlcxgZIAEoDRIeChFoZWxkX2RlYWRfbGV0dGVycxgaIAEoDUgDiAEBEh4KFmhhc19leGFjdF9kZWFkX2xldHRlcnMYGyABKAhCFAoSX2RlYWRfbGV0dGVyX3F1ZXVlQhUKE19sYXN0X2V4cGlyZWRfYXRfbXNCFgoUX2xhc3RfZXhwaXJlZF9hZ29fbXNCFAoSX2hlbGRfZGVhZF9sZXR0ZXJzIjYKFUdldFF1ZXVlSGVhbHRoUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIOCgZzZWFyY2gYAiABKAkipwMKFkdldFF1ZXVlSGVhbHRoUmVzcG9uc2USKgoIZmluZGluZ3MYASADKAsyGC5rcXVldWV5LnYxLlF1ZXVlRmluZGluZxIiCgVub3RlcxgCIAMoCzITLmtxdWV1ZXkudjEuRmluZGluZxITCgtxdWV1ZV9jb3VudBgDIAEoDRIXCg9kaWFnbm9zZWRfY291bnQYBCABKA0SFwoPYXR0ZW50aW9uX2NvdW50GAUgASgNEhUKDXVua25vd25fY291bnQYBiABKA0SFwoKY291bnRlZF9tcxgHIAEoBEgAiAEBEioKCGZhaWx1cmVzGAggASgLMhgua3F1ZXVleS52MS5RdWV1ZVJhbmtpbmcSLgoMZGVhZF9sZXR0ZXJzGAkgASgLMhgua3F1ZXVleS52MS5RdWV1ZVJhbmtpbmcSKAoGb2xkZXN0GAogASgLMhgua3F1ZXVleS52MS5RdWV1ZVJhbmtpbmcSMQoPd2l0aG91dF93b3JrZXJzGAsgASgLMhgua3F1ZXVleS52MS5RdWV1ZVJhbmtpbmdCDQoLX2NvdW50ZWRfbXMiZwoMUXVldWVGaW5kaW5nEiQKB2ZpbmRpbmcYASABKAsyEy5rcXVldWV5LnYxLkZpbmRpbmcSDQoFY2F1c2UYAiABKAkSDQoFZmFjdHMYAyABKAkSEwoLaXNfZXhwZWN0ZWQYBCABKAgiRQoMUXVldWVSYW5raW5nEiYKBnF1ZXVlcxgBIAMoCzIWLmtxdWV1ZXkudjEuUXVldWVTdGF0cxINCgVjb3VudBgCIAEoDSI9ChZHZXRRdWV1ZUhpc3RvcnlSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhQKDG9taXRfbWFuYWdlZBgCIAEoCCJDChdHZXRRdWV1ZUhpc3RvcnlSZXNwb25zZRIoCgdzYW1wbGVzGAEgAygLMhcua3F1ZXVleS52MS5RdWV1ZVNhbXBsZSLTAQoLUXVldWVTYW1wbGUSDQoFYXRfbXMYASABKAQSEQoJYXZhaWxhYmxlGAIgASgNEhEKCWluX2ZsaWdodBgDIAEoDRIPCgdkZWxheWVkGAQgASgNEhEKCW9sZGVzdF9tcxgFIAEoBBIXCg9zZW50X3Blcl9zZWNvbmQYBiABKAESGwoTcmVjZWl2ZWRfcGVyX3NlY29uZBgHIAEoARIaChJkZWxldGVkX3Blcl9zZWNvbmQYCCABKAESGQoRZmFpbGVkX3Blcl9zZWNvbmQYCSABKAEiOwoYTGlzdE1lc3NhZ2VHcm91cHNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhAKCGdyb3VwX2lkGAIgASgJIlcKGUxpc3RNZXNzYWdlR3JvdXBzUmVzcG9uc2USKAoGZ3JvdXBzGAEgAygLMhgua3F1ZXVleS52MS5NZXNzYWdlR3JvdXASEAoIaGFzX21vcmUYAiABKAgihQEKDE1lc3NhZ2VHcm91cBIQCghncm91cF9pZBgBIAEoCRIQCghtZXNzYWdlcxgCIAEoDRIRCglpbl9mbGlnaHQYAyABKA0SEgoKbGltaXRlZF9ieRgEIAEoCRIZCgxyZW1haW5pbmdfbXMYBSABKARIAIgBAUIPCg1fcmVtYWluaW5nX21zInMKE0ZpbmRNZXNzYWdlc1JlcXVlc3QSDAoEdGV4dBgBIAEoCRIKCgJieRgCIAEoCRIOCgZxdWV1ZXMYAyADKAkSEAoIc2luY2VfbXMYBCABKAQSEAoIdW50aWxfbXMYBSABKAQSDgoGY3Vyc29yGAYgASgJIqEBChRGaW5kTWVzc2FnZXNSZXNwb25zZRIpCgdtYXRjaGVzGAEgAygLMhgua3F1ZXVleS52MS5Gb3VuZE1lc3NhZ2USIwoEZ2FwcxgCIAMoCzIVLmtxdWV1ZXkudjEuU2VhcmNoR2FwEhAKCGV4YW1pbmVkGAMgASgNEhcKD3F1ZXVlc19zZWFyY2hlZBgEIAEoDRIOCgZjdXJzb3IYBSABKAkiaAoMRm91bmRNZXNzYWdlEg0KBXF1ZXVlGAEgASgJEg0KBXN0YXRlGAIgASgJEg4KBmhvbGRlchgDIAEoCRIqCgdtZXNzYWdlGAQgASgLMhkua3F1ZXVleS52MS5QZWVrZWRNZXNzYWdlIjkKCVNlYXJjaEdhcBIOCgZyZWFzb24YASABKAkSDgoGcXVldWVzGAIgAygJEgwKBHRleHQYAyABKAkiIwoSTGlzdFdvcmtlcnNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJIoQBChNMaXN0V29ya2Vyc1Jlc3BvbnNlEigKB3dvcmtlcnMYASADKAsyFy5rcXVldWV5LnYxLlF1ZXVlV29ya2VyEhAKCGhhc19tb3JlGAIgASgIEigKBHdvcmsYAyABKAsyFS5rcXVldWV5LnYxLlF1ZXVlV29ya0gAiAEBQgcKBV93b3JrIioKGUxpc3RDbHVzdGVyV29ya2Vyc1JlcXVlc3QSDQoFYWZ0ZXIYASABKAkihQEKGkxpc3RDbHVzdGVyV29ya2Vyc1Jlc3BvbnNlEigKB3dvcmtlcnMYASADKAsyFy5rcXVldWV5LnYxLlF1ZXVlV29ya2VyEhcKCm5leHRfYWZ0ZXIYAiABKAlIAIgBARIVCg1pc19pbmNvbXBsZXRlGAMgASgIQg0KC19uZXh0X2FmdGVyItECCglRdWV1ZVdvcmsSEwoLb2JzZXJ2ZWRfbXMYASABKAQSIQoUbGFzdF9maW5pc2hlZF9hZ29fbXMYAiABKARIAIgBARIYCgttZWFuX3J1bl9tcxgDIAEoBEgBiAEBEhsKDmxvbmdlc3RfcnVuX21zGAQgASgESAKIAQESDwoHcnVubmluZxgFIAEoDRIvCgpvbGRlc3Rfam9iGAYgASgLMhYua3F1ZXVleS52MS5SdW5uaW5nSm9iSAOIAQESIwoFdG90YWwYByABKAsyFC5rcXVldWV5LnYxLkhvc3RXb3JrEiMKBWhvc3RzGAggAygLMhQua3F1ZXVleS52MS5Ib3N0V29ya0IXChVfbGFzdF9maW5pc2hlZF9hZ29fbXNCDgoMX21lYW5fcnVuX21zQhEKD19sb25nZXN0X3J1bl9tc0INCgtfb2xkZXN0X2pvYiKHAgoISG9zdFdvcmsSDAoEaG9zdBgBIAEoCRIQCghmaW5pc2hlZBgCIAEoDRIOCgZmYWlsZWQYAyABKA0SDwoHY3Jhc2hlcxgEIAEoDRIgChNsYXN0X2NyYXNoZWRfYWdvX21zGAUgASgESACIAQESHAoUY29uc2VjdXRpdmVfZmFpbHVyZXMYBiABKA0SFAoMbGFzdF9mYWlsdXJlGAcgASgJEh8KEmxhc3RfZmFpbGVkX2Fnb19tcxgIIAEoBEgBiAEBEhQKDGZhaWxpbmdfam9icxgJIAEoDUIWChRfbGFzdF9jcmFzaGVkX2Fnb19tc0IVChNfbGFzdF9mYWlsZWRfYWdvX21zIkMKClJ1bm5pbmdKb2ISDQoFcXVldWUYASABKAkSEgoKbWVzc2FnZV9pZBgCIAEoCRISCgpydW5uaW5nX21zGAMgASgEIs8CCgtRdWV1ZVdvcmtlchIMCgRuYW1lGAEgASgJEhgKEGxhc3Rfc2Vlbl9hZ29fbXMYAiABKAQSDwoHaXNfYnVzeRgDIAEoCBIMCgRob3N0GAQgASgJEhsKDnN0YXJ0ZWRfYWdvX21zGAUgASgESACIAQESGAoLY29uY3VycmVuY3kYBiABKA1IAYgBARIOCgZxdWV1ZXMYByADKAkSDwoHcnVubmluZxgIIAEoDRIPCgdhYm9ydGVkGAkgASgNEi8KCm9sZGVzdF9qb2IYCiABKAsyFi5rcXVldWV5LnYxLlJ1bm5pbmdKb2JIAogBARIXCg9yZWNlbnRfZmFpbHVyZXMYCyABKA0SFAoMbGFzdF9mYWlsdXJlGAwgASgJQhEKD19zdGFydGVkX2Fnb19tc0IOCgxfY29uY3VycmVuY3lCDQoLX29sZGVzdF9qb2Iy+AcKDkluc3BlY3RTZXJ2aWNlElEKDFBlZWtNZXNzYWdlcxIfLmtxdWV1ZXkudjEuUGVla01lc3NhZ2VzUmVxdWVzdBogLmtxdWV1ZXkudjEuUGVla01lc3NhZ2VzUmVzcG9uc2USVwoORXhwbGFpbk1lc3NhZ2USIS5rcXVldWV5LnYxLkV4cGxhaW5NZXNzYWdlUmVxdWVzdBoiLmtxdWV1ZXkudjEuRXhwbGFpbk1lc3NhZ2VSZXNwb25zZRJmChNEZXNjcmliZURlYWRMZXR0ZXJzEiYua3F1ZXVleS52MS5EZXNjcmliZURlYWRMZXR0ZXJzUmVxdWVzdBonLmtxdWV1ZXkudjEuRGVzY3JpYmVEZWFkTGV0dGVyc1Jlc3BvbnNlElcKDkxpc3RRdWV1ZVN0YXRzEiEua3F1ZXVleS52MS5MaXN0UXVldWVTdGF0c1JlcXVlc3QaIi5rcXVldWV5LnYxLkxpc3RRdWV1ZVN0YXRzUmVzcG9uc2USWgoPV2F0Y2hRdWV1ZVN0YXRzEiEua3F1ZXVleS52MS5MaXN0UXVldWVTdGF0c1JlcXVlc3QaIi5rcXVldWV5LnYxLkxpc3RRdWV1ZVN0YXRzUmVzcG9uc2UwARJXCg5HZXRRdWV1ZUhlYWx0aBIhLmtxdWV1ZXkudjEuR2V0UXVldWVIZWFsdGhSZXF1ZXN0GiIua3F1ZXVleS52MS5HZXRRdWV1ZUhlYWx0aFJlc3BvbnNlEloKD0dldFF1ZXVlSGlzdG9yeRIiLmtxdWV1ZXkudjEuR2V0UXVldWVIaXN0b3J5UmVxdWVzdBojLmtxdWV1ZXkudjEuR2V0UXVldWVIaXN0b3J5UmVzcG9uc2USYAoRTGlzdE1lc3NhZ2VHcm91cHMSJC5rcXVldWV5LnYxLkxpc3RNZXNzYWdlR3JvdXBzUmVxdWVzdBolLmtxdWV1ZXkudjEuTGlzdE1lc3NhZ2VHcm91cHNSZXNwb25zZRJOCgtMaXN0V29ya2VycxIeLmtxdWV1ZXkudjEuTGlzdFdvcmtlcnNSZXF1ZXN0Gh8ua3F1ZXVleS52MS5MaXN0V29ya2Vyc1Jlc3BvbnNlEmMKEkxpc3RDbHVzdGVyV29ya2VycxIlLmtxdWV1ZXkudjEuTGlzdENsdXN0ZXJXb3JrZXJzUmVxdWVzdBomLmtxdWV1ZXkudjEuTGlzdENsdXN0ZXJXb3JrZXJzUmVzcG9uc2USUQoMRmluZE1lc3NhZ2VzEh8ua3F1ZXVleS52MS5GaW5kTWVzc2FnZXNSZXF1ZXN0GiAua3F1ZXVleS52MS5GaW5kTWVzc2FnZXNSZXNwb25zZUIWWhRrcXVldWV5L3YxO2txdWV1ZXl2MWIGcHJvdG8z", [file_kqueuey_v1_finding, file_kqueuey_v1_job_types, file_kqueuey_v1_look]);
+
+/**
+ * Set either `queue`, or one or both of `source` and `store`, which are never ambiguous.
+ *
+ * @generated from message kqueuey.v1.DescribeDeadLettersRequest
+ */
+export type DescribeDeadLettersRequest = Message<"kqueuey.v1.DescribeDeadLettersRequest"> & {
+  /**
+   * A name, which means the first of these that applies. A store is a queue that a policy or a subscription names as
+   * its dead-letter queue, or that holds the dead letters of other queues.
+   * A managed dead-letter queue: the letters of its owner.
+   * A queue that is no store, or whose attempts someone has chosen: its own letters, in its current store.
+   * A store without letters of its own: the letters that it holds.
+   * Any other store is refused with INVALID_ARGUMENT. The details have the `reason` `ambiguous-name`, and the counts
+   * `own` and `held`.
+   */
+  queue: string;
+
+  /**
+   * Selects the letters that failed in this queue. Without `store`, they are those in its current store.
+   */
+  source: string;
+
+  /**
+   * Selects the letters that this queue holds. Without `source`, they are those of all sources.
+   */
+  store: string;
+
+  /**
+   * With `store` alone: selects only the letters whose source has been deleted.
+   */
+  onlyDeletedSources: boolean;
+
+  /**
+   * Set this if the selection is to be deleted. A `queue` that would mean the letters that it holds is then refused as
+   * ambiguous too.
+   */
+  isForPurge: boolean;
+};
+
+/**
+ * Describes the message kqueuey.v1.DescribeDeadLettersRequest.
+ * Use `create(DescribeDeadLettersRequestSchema)` to create a new message.
+ */
+export const DescribeDeadLettersRequestSchema: GenMessage<DescribeDeadLettersRequest> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_inspect, 0);
+
+/**
+ * @generated from message kqueuey.v1.DescribeDeadLettersResponse
+ */
+export type DescribeDeadLettersResponse = Message<"kqueuey.v1.DescribeDeadLettersResponse"> & {
+  /**
+   * Absent if the queue has no store, because its attempts are unlimited.
+   */
+  selection?: DeadLetterSelection | undefined;
+
+  /**
+   * The number of selected letters, in any state.
+   */
+  count: number;
+
+  /**
+   * The selected letters by source, largest first. The counts add up to `count`, and none is 0.
+   */
+  sources: DeadLetterCount[];
+
+  /**
+   * The number of the store's messages that are not selected: live messages, and the letters of other sources.
+   */
+  otherMessages: number;
+
+  /**
+   * The letters of `selection.source` in other stores that the caller may see: the queue's current store, its earlier
+   * managed queue, and the dead-letter queues of its subscriptions.
+   */
+  elsewhere: DeadLetterCount[];
+};
+
+/**
+ * Describes the message kqueuey.v1.DescribeDeadLettersResponse.
+ * Use `create(DescribeDeadLettersResponseSchema)` to create a new message.
+ */
+export const DescribeDeadLettersResponseSchema: GenMessage<DescribeDeadLettersResponse> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_inspect, 1);
+
+/**
+ * The dead letters of one source in one store.
+ *
+ * @generated from message kqueuey.v1.DeadLetterCount
+ */
+export type DeadLetterCount = Message<"kqueuey.v1.DeadLetterCount"> & {
+  store: string;
+
+  /**
+   * `queue`: `source` names it; `deleted`: all sources that no longer exist, whose letters need a destination;
+   * `hidden`: all sources that the caller may not see.
+   */
+  kind: string;
+
+  /**
+   * Set for the kind `queue`.
+   */
+  source?: string | undefined;
+
+  count: number;
+};
+
+/**
+ * Describes the message kqueuey.v1.DeadLetterCount.
+ * Use `create(DeadLetterCountSchema)` to create a new message.
+ */
+export const DeadLetterCountSchema: GenMessage<DeadLetterCount> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_inspect, 2);
 
 /**
  * @generated from message kqueuey.v1.ListQueueStatsRequest
@@ -59,7 +174,7 @@ export type ListQueueStatsRequest = Message<"kqueuey.v1.ListQueueStatsRequest"> 
  * Use `create(ListQueueStatsRequestSchema)` to create a new message.
  */
 export const ListQueueStatsRequestSchema: GenMessage<ListQueueStatsRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 0);
+  messageDesc(file_kqueuey_v1_inspect, 3);
 
 /**
  * @generated from message kqueuey.v1.ListQueueStatsResponse
@@ -94,7 +209,7 @@ export type ListQueueStatsResponse = Message<"kqueuey.v1.ListQueueStatsResponse"
  * Use `create(ListQueueStatsResponseSchema)` to create a new message.
  */
 export const ListQueueStatsResponseSchema: GenMessage<ListQueueStatsResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 1);
+  messageDesc(file_kqueuey_v1_inspect, 4);
 
 /**
  * @generated from message kqueuey.v1.QueueStats
@@ -154,8 +269,8 @@ export type QueueStats = Message<"kqueuey.v1.QueueStats"> & {
   failedPerSecond: number;
 
   /**
-   * The number of messages in the queue's dead-letter queue, including those of other queues that share it. It is 0
-   * in totals, and if the caller may not see that queue.
+   * The number of the queue's own dead letters in its dead-letter queue. It is 0 in totals, if the caller may not see
+   * that queue, and if the queue is its own dead-letter queue.
    */
   deadLetters: number;
 
@@ -208,6 +323,18 @@ export type QueueStats = Message<"kqueuey.v1.QueueStats"> & {
    * The messages for which a worker has reported a failure. It is 0 in totals.
    */
   failedMessages: number;
+
+  /**
+   * The number of dead letters among the queue's own messages, whatever their source. It is absent in totals, and
+   * while a node of 2.0.0 leads the queue.
+   */
+  heldDeadLetters?: number | undefined;
+
+  /**
+   * True if `dead_letters` is exact. It is false if the caller may not see the dead-letter queue, and while a node of
+   * 2.0.0 leads a named one that is not empty, whose size `dead_letters` then is.
+   */
+  hasExactDeadLetters: boolean;
 };
 
 /**
@@ -215,7 +342,7 @@ export type QueueStats = Message<"kqueuey.v1.QueueStats"> & {
  * Use `create(QueueStatsSchema)` to create a new message.
  */
 export const QueueStatsSchema: GenMessage<QueueStats> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 2);
+  messageDesc(file_kqueuey_v1_inspect, 5);
 
 /**
  * @generated from message kqueuey.v1.GetQueueHealthRequest
@@ -237,7 +364,7 @@ export type GetQueueHealthRequest = Message<"kqueuey.v1.GetQueueHealthRequest"> 
  * Use `create(GetQueueHealthRequestSchema)` to create a new message.
  */
 export const GetQueueHealthRequestSchema: GenMessage<GetQueueHealthRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 3);
+  messageDesc(file_kqueuey_v1_inspect, 6);
 
 /**
  * @generated from message kqueuey.v1.GetQueueHealthResponse
@@ -295,7 +422,7 @@ export type GetQueueHealthResponse = Message<"kqueuey.v1.GetQueueHealthResponse"
  * Use `create(GetQueueHealthResponseSchema)` to create a new message.
  */
 export const GetQueueHealthResponseSchema: GenMessage<GetQueueHealthResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 4);
+  messageDesc(file_kqueuey_v1_inspect, 7);
 
 /**
  * @generated from message kqueuey.v1.QueueFinding
@@ -321,7 +448,7 @@ export type QueueFinding = Message<"kqueuey.v1.QueueFinding"> & {
  * Use `create(QueueFindingSchema)` to create a new message.
  */
 export const QueueFindingSchema: GenMessage<QueueFinding> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 5);
+  messageDesc(file_kqueuey_v1_inspect, 8);
 
 /**
  * @generated from message kqueuey.v1.QueueRanking
@@ -343,7 +470,7 @@ export type QueueRanking = Message<"kqueuey.v1.QueueRanking"> & {
  * Use `create(QueueRankingSchema)` to create a new message.
  */
 export const QueueRankingSchema: GenMessage<QueueRanking> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 6);
+  messageDesc(file_kqueuey_v1_inspect, 9);
 
 /**
  * @generated from message kqueuey.v1.GetQueueHistoryRequest
@@ -365,7 +492,7 @@ export type GetQueueHistoryRequest = Message<"kqueuey.v1.GetQueueHistoryRequest"
  * Use `create(GetQueueHistoryRequestSchema)` to create a new message.
  */
 export const GetQueueHistoryRequestSchema: GenMessage<GetQueueHistoryRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 7);
+  messageDesc(file_kqueuey_v1_inspect, 10);
 
 /**
  * @generated from message kqueuey.v1.GetQueueHistoryResponse
@@ -382,7 +509,7 @@ export type GetQueueHistoryResponse = Message<"kqueuey.v1.GetQueueHistoryRespons
  * Use `create(GetQueueHistoryResponseSchema)` to create a new message.
  */
 export const GetQueueHistoryResponseSchema: GenMessage<GetQueueHistoryResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 8);
+  messageDesc(file_kqueuey_v1_inspect, 11);
 
 /**
  * The statistics of a queue at one time. The fields are those of QueueStats, but the rates are averaged since the
@@ -418,7 +545,7 @@ export type QueueSample = Message<"kqueuey.v1.QueueSample"> & {
  * Use `create(QueueSampleSchema)` to create a new message.
  */
 export const QueueSampleSchema: GenMessage<QueueSample> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 9);
+  messageDesc(file_kqueuey_v1_inspect, 12);
 
 /**
  * @generated from message kqueuey.v1.ListMessageGroupsRequest
@@ -437,7 +564,7 @@ export type ListMessageGroupsRequest = Message<"kqueuey.v1.ListMessageGroupsRequ
  * Use `create(ListMessageGroupsRequestSchema)` to create a new message.
  */
 export const ListMessageGroupsRequestSchema: GenMessage<ListMessageGroupsRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 10);
+  messageDesc(file_kqueuey_v1_inspect, 13);
 
 /**
  * @generated from message kqueuey.v1.ListMessageGroupsResponse
@@ -459,7 +586,7 @@ export type ListMessageGroupsResponse = Message<"kqueuey.v1.ListMessageGroupsRes
  * Use `create(ListMessageGroupsResponseSchema)` to create a new message.
  */
 export const ListMessageGroupsResponseSchema: GenMessage<ListMessageGroupsResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 11);
+  messageDesc(file_kqueuey_v1_inspect, 14);
 
 /**
  * @generated from message kqueuey.v1.MessageGroup
@@ -490,7 +617,7 @@ export type MessageGroup = Message<"kqueuey.v1.MessageGroup"> & {
  * Use `create(MessageGroupSchema)` to create a new message.
  */
 export const MessageGroupSchema: GenMessage<MessageGroup> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 12);
+  messageDesc(file_kqueuey_v1_inspect, 15);
 
 /**
  * @generated from message kqueuey.v1.FindMessagesRequest
@@ -533,7 +660,7 @@ export type FindMessagesRequest = Message<"kqueuey.v1.FindMessagesRequest"> & {
  * Use `create(FindMessagesRequestSchema)` to create a new message.
  */
 export const FindMessagesRequestSchema: GenMessage<FindMessagesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 13);
+  messageDesc(file_kqueuey_v1_inspect, 16);
 
 /**
  * @generated from message kqueuey.v1.FindMessagesResponse
@@ -570,7 +697,7 @@ export type FindMessagesResponse = Message<"kqueuey.v1.FindMessagesResponse"> & 
  * Use `create(FindMessagesResponseSchema)` to create a new message.
  */
 export const FindMessagesResponseSchema: GenMessage<FindMessagesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 14);
+  messageDesc(file_kqueuey_v1_inspect, 17);
 
 /**
  * @generated from message kqueuey.v1.FoundMessage
@@ -602,7 +729,7 @@ export type FoundMessage = Message<"kqueuey.v1.FoundMessage"> & {
  * Use `create(FoundMessageSchema)` to create a new message.
  */
 export const FoundMessageSchema: GenMessage<FoundMessage> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 15);
+  messageDesc(file_kqueuey_v1_inspect, 18);
 
 /**
  * @generated from message kqueuey.v1.SearchGap
@@ -627,7 +754,7 @@ export type SearchGap = Message<"kqueuey.v1.SearchGap"> & {
  * Use `create(SearchGapSchema)` to create a new message.
  */
 export const SearchGapSchema: GenMessage<SearchGap> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 16);
+  messageDesc(file_kqueuey_v1_inspect, 19);
 
 /**
  * @generated from message kqueuey.v1.ListWorkersRequest
@@ -641,7 +768,7 @@ export type ListWorkersRequest = Message<"kqueuey.v1.ListWorkersRequest"> & {
  * Use `create(ListWorkersRequestSchema)` to create a new message.
  */
 export const ListWorkersRequestSchema: GenMessage<ListWorkersRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 17);
+  messageDesc(file_kqueuey_v1_inspect, 20);
 
 /**
  * @generated from message kqueuey.v1.ListWorkersResponse
@@ -668,7 +795,7 @@ export type ListWorkersResponse = Message<"kqueuey.v1.ListWorkersResponse"> & {
  * Use `create(ListWorkersResponseSchema)` to create a new message.
  */
 export const ListWorkersResponseSchema: GenMessage<ListWorkersResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 18);
+  messageDesc(file_kqueuey_v1_inspect, 21);
 
 /**
  * @generated from message kqueuey.v1.ListClusterWorkersRequest
@@ -685,7 +812,7 @@ export type ListClusterWorkersRequest = Message<"kqueuey.v1.ListClusterWorkersRe
  * Use `create(ListClusterWorkersRequestSchema)` to create a new message.
  */
 export const ListClusterWorkersRequestSchema: GenMessage<ListClusterWorkersRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 19);
+  messageDesc(file_kqueuey_v1_inspect, 22);
 
 /**
  * @generated from message kqueuey.v1.ListClusterWorkersResponse
@@ -712,7 +839,7 @@ export type ListClusterWorkersResponse = Message<"kqueuey.v1.ListClusterWorkersR
  * Use `create(ListClusterWorkersResponseSchema)` to create a new message.
  */
 export const ListClusterWorkersResponseSchema: GenMessage<ListClusterWorkersResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 20);
+  messageDesc(file_kqueuey_v1_inspect, 23);
 
 /**
  * What the leader has seen of a queue's jobs. "Recent" means the last five to ten minutes.
@@ -760,7 +887,7 @@ export type QueueWork = Message<"kqueuey.v1.QueueWork"> & {
  * Use `create(QueueWorkSchema)` to create a new message.
  */
 export const QueueWorkSchema: GenMessage<QueueWork> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 21);
+  messageDesc(file_kqueuey_v1_inspect, 24);
 
 /**
  * @generated from message kqueuey.v1.HostWork
@@ -802,7 +929,7 @@ export type HostWork = Message<"kqueuey.v1.HostWork"> & {
  * Use `create(HostWorkSchema)` to create a new message.
  */
 export const HostWorkSchema: GenMessage<HostWork> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 22);
+  messageDesc(file_kqueuey_v1_inspect, 25);
 
 /**
  * @generated from message kqueuey.v1.RunningJob
@@ -820,7 +947,7 @@ export type RunningJob = Message<"kqueuey.v1.RunningJob"> & {
  * Use `create(RunningJobSchema)` to create a new message.
  */
 export const RunningJobSchema: GenMessage<RunningJob> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 23);
+  messageDesc(file_kqueuey_v1_inspect, 26);
 
 /**
  * @generated from message kqueuey.v1.QueueWorker
@@ -877,7 +1004,7 @@ export type QueueWorker = Message<"kqueuey.v1.QueueWorker"> & {
  * Use `create(QueueWorkerSchema)` to create a new message.
  */
 export const QueueWorkerSchema: GenMessage<QueueWorker> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_inspect, 24);
+  messageDesc(file_kqueuey_v1_inspect, 27);
 
 /**
  * Inspects queues and messages without side effects: no message is leased and no receive is counted. Any node accepts
@@ -905,6 +1032,17 @@ export const InspectService: GenService<{
     methodKind: "unary";
     input: typeof ExplainMessageRequestSchema;
     output: typeof ExplainMessageResponseSchema;
+  },
+  /**
+   * Resolves a name to a selection of dead letters, and counts them exactly. Errors: QUEUE_NOT_FOUND, INVALID_ARGUMENT,
+   * and UNSUPPORTED while a node of 2.0.0 leads a queue that has to be counted.
+   *
+   * @generated from rpc kqueuey.v1.InspectService.DescribeDeadLetters
+   */
+  describeDeadLetters: {
+    methodKind: "unary";
+    input: typeof DescribeDeadLettersRequestSchema;
+    output: typeof DescribeDeadLettersResponseSchema;
   },
   /**
    * Returns one sorted page of queue statistics: message counts and rates. Errors: INVALID_ARGUMENT.

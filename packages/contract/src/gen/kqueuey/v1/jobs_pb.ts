@@ -6,7 +6,7 @@ import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegen
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { ErrorDetail } from "./error_pb.ts";
 import { file_kqueuey_v1_error } from "./error_pb.ts";
-import type { ChildCounts } from "./job_types_pb.ts";
+import type { ChildCounts, DeadLetterSelection, LeftMessages } from "./job_types_pb.ts";
 import { file_kqueuey_v1_job_types } from "./job_types_pb.ts";
 import type { NewMessage } from "./queue_pb.ts";
 import { file_kqueuey_v1_queue } from "./queue_pb.ts";
@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/jobs.proto.
  */
 export const file_kqueuey_v1_jobs: GenFile = /*@__PURE__*/
-  fileDesc("ChVrcXVldWV5L3YxL2pvYnMucHJvdG8SCmtxdWV1ZXkudjEiqAEKFENhbmNlbE1lc3NhZ2VSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhQKCm1lc3NhZ2VfaWQYAiABKAlIABIOCgRzbG90GAMgASgJSAASGgoQZGVkdXBsaWNhdGlvbl9pZBgGIAEoCUgAEg8KB3J1bm5pbmcYBCABKAgSEAoIc2VxdWVuY2UYBSABKAQSEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZ0YXJnZXQi5AEKGFJlc2NoZWR1bGVNZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIUCgptZXNzYWdlX2lkGAIgASgJSAASDgoEc2xvdBgDIAEoCUgAEhoKEGRlZHVwbGljYXRpb25faWQYBiABKAlIABIQCghkZWxheV9tcxgEIAEoDRIaCg1sb25nX2RlbGF5X21zGAUgASgESAGIAQESGQoRYWNjZXB0X2luY29tcGxldGUYByABKAgSEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZ0YXJnZXRCEAoOX2xvbmdfZGVsYXlfbXMiTAoTUmV0cnlNZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRISCgptZXNzYWdlX2lkGAIgASgJEhIKCnJlcXVlc3RfaWQYDyABKAkiKAoVQ2hhbmdlTWVzc2FnZVJlc3BvbnNlEg8KB291dGNvbWUYASABKAkiwAEKD0NvbXBsZXRlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIWCg5yZWNlaXB0X2hhbmRsZRgCIAEoCRIOCgR0ZXh0GAMgASgJSAASDgoEZGF0YRgEIAEoDEgAEhkKD29taXNzaW9uX3JlYXNvbhgGIAEoCUgAEi0KCG1lc3NhZ2VzGAUgAygLMhsua3F1ZXVleS52MS5Gb2xsb3dVcE1lc3NhZ2USEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZyZXN1bHQiWAoPRm9sbG93VXBNZXNzYWdlEg0KBXF1ZXVlGAEgASgJEicKB21lc3NhZ2UYAiABKAsyFi5rcXVldWV5LnYxLk5ld01lc3NhZ2USDQoFdG9waWMYAyABKAkiOAoQQ29tcGxldGVSZXNwb25zZRIPCgdvdXRjb21lGAEgASgJEhMKC21lc3NhZ2VfaWRzGAIgAygJImUKFENvbXBsZXRlQmF0Y2hSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEioKB2VudHJpZXMYAiADKAsyGS5rcXVldWV5LnYxLkNvbXBsZXRlRW50cnkSEgoKcmVxdWVzdF9pZBgPIAEoCSKvAQoNQ29tcGxldGVFbnRyeRIWCg5yZWNlaXB0X2hhbmRsZRgCIAEoCRIOCgR0ZXh0GAMgASgJSAASDgoEZGF0YRgEIAEoDEgAEhkKD29taXNzaW9uX3JlYXNvbhgGIAEoCUgAEi0KCG1lc3NhZ2VzGAUgAygLMhsua3F1ZXVleS52MS5Gb2xsb3dVcE1lc3NhZ2USEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZyZXN1bHQiRAoVQ29tcGxldGVCYXRjaFJlc3BvbnNlEisKB3Jlc3VsdHMYASADKAsyGi5rcXVldWV5LnYxLkNvbXBsZXRlUmVzdWx0Im0KDkNvbXBsZXRlUmVzdWx0Eg8KB291dGNvbWUYASABKAkSEwoLbWVzc2FnZV9pZHMYAiADKAkSKwoFZXJyb3IYAyABKAsyFy5rcXVldWV5LnYxLkVycm9yRGV0YWlsSACIAQFCCAoGX2Vycm9yImkKEEdldFJlc3VsdFJlcXVlc3QSDQoFcXVldWUYASABKAkSEgoKbWVzc2FnZV9pZBgCIAEoCRIPCgd3YWl0X21zGAMgASgNEhMKC21lc3NhZ2VfaWRzGAQgAygJEgwKBHNsb3QYBSABKAkipAIKEUdldFJlc3VsdFJlc3BvbnNlEg4KBnN0YXR1cxgBIAEoCRIOCgR0ZXh0GAIgASgJSAASDgoEZGF0YRgDIAEoDEgAEhUKCHByb2dyZXNzGAQgASgJSAGIAQESFAoHZmFpbHVyZRgFIAEoCUgCiAEBEioKB3Jlc3VsdHMYBiADKAsyGS5rcXVldWV5LnYxLk1lc3NhZ2VSZXN1bHQSFwoKbWVzc2FnZV9pZBgHIAEoCUgDiAEBEi4KCGNoaWxkcmVuGAggASgLMhcua3F1ZXVleS52MS5DaGlsZENvdW50c0gEiAEBQggKBnJlc3VsdEILCglfcHJvZ3Jlc3NCCgoIX2ZhaWx1cmVCDQoLX21lc3NhZ2VfaWRCCwoJX2NoaWxkcmVuIuABCg1NZXNzYWdlUmVzdWx0Eg4KBnN0YXR1cxgBIAEoCRIOCgR0ZXh0GAIgASgJSAASDgoEZGF0YRgDIAEoDEgAEhUKCHByb2dyZXNzGAQgASgJSAGIAQESFAoHZmFpbHVyZRgFIAEoCUgCiAEBEhIKCm1lc3NhZ2VfaWQYBiABKAkSLgoIY2hpbGRyZW4YCCABKAsyFy5rcXVldWV5LnYxLkNoaWxkQ291bnRzSAOIAQFCCAoGcmVzdWx0QgsKCV9wcm9ncmVzc0IKCghfZmFpbHVyZUILCglfY2hpbGRyZW4inwEKElNjaGVkdWxlRGVmaW5pdGlvbhIOCgRjcm9uGAEgASgJSAASEgoIZXZlcnlfbXMYAiABKA1IABIRCgl0aW1lX3pvbmUYAyABKAkSJwoHbWVzc2FnZRgEIAEoCzIWLmtxdWV1ZXkudjEuTmV3TWVzc2FnZRIOCgZtaXNzZWQYBSABKAkSDwoHb3ZlcmxhcBgGIAEoCUIICgZ0aW1pbmcivQEKCFNjaGVkdWxlEgwKBG5hbWUYASABKAkSMgoKZGVmaW5pdGlvbhgCIAEoCzIeLmtxdWV1ZXkudjEuU2NoZWR1bGVEZWZpbml0aW9uEhEKCWlzX3BhdXNlZBgDIAEoCBIUCgxuZXh0X3J1bnNfbXMYBCADKAQSGAoLbGFzdF9ydW5fbXMYBSABKARIAIgBARISCgVxdWV1ZRgKIAEoCUgBiAEBQg4KDF9sYXN0X3J1bl9tc0IICgZfcXVldWUikgEKElB1dFNjaGVkdWxlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIMCgRuYW1lGAIgASgJEjIKCmRlZmluaXRpb24YAyABKAsyHi5rcXVldWV5LnYxLlNjaGVkdWxlRGVmaW5pdGlvbhIXCg9vbmx5X2lmX21pc3NpbmcYBCABKAgSEgoKcmVxdWVzdF9pZBgPIAEoCSJgChNQdXRTY2hlZHVsZVJlc3BvbnNlEg8KB291dGNvbWUYASABKAkSKwoIc2NoZWR1bGUYAiABKAsyFC5rcXVldWV5LnYxLlNjaGVkdWxlSACIAQFCCwoJX3NjaGVkdWxlIlEKFExpc3RTY2hlZHVsZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEg0KBWFmdGVyGAIgASgJEg0KBWxpbWl0GAMgASgNEgwKBG5hbWUYBCABKAkiaAoVTGlzdFNjaGVkdWxlc1Jlc3BvbnNlEicKCXNjaGVkdWxlcxgBIAMoCzIULmtxdWV1ZXkudjEuU2NoZWR1bGUSFwoKbmV4dF9hZnRlchgCIAEoCUgAiAEBQg0KC19uZXh0X2FmdGVyIkIKD1NjaGVkdWxlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIMCgRuYW1lGAIgASgJEhIKCnJlcXVlc3RfaWQYDyABKAkiKQoWQ2hhbmdlU2NoZWR1bGVSZXNwb25zZRIPCgdjaGFuZ2VkGAEgASgIIikKE1J1blNjaGVkdWxlUmVzcG9uc2USEgoKbWVzc2FnZV9pZBgBIAEoCSJEChVFeHBvcnRNZXNzYWdlc1JlcXVlc3QSDQoFcXVldWUYASABKAkSDQoFYWZ0ZXIYAiABKAkSDQoFbGltaXQYAyABKA0iggEKFkV4cG9ydE1lc3NhZ2VzUmVzcG9uc2USLQoIbWVzc2FnZXMYASADKAsyGy5rcXVldWV5LnYxLkV4cG9ydGVkTWVzc2FnZRIXCgpuZXh0X2FmdGVyGAIgASgJSACIAQESEQoJaXNfcGF1c2VkGAMgASgIQg0KC19uZXh0X2FmdGVyIo0CCg9FeHBvcnRlZE1lc3NhZ2USEgoKbWVzc2FnZV9pZBgBIAEoCRIOCgZoYW5kbGUYAiABKAkSFQoIb2JzdGFjbGUYAyABKAlIAIgBARInCgdtZXNzYWdlGAQgASgLMhYua3F1ZXVleS52MS5OZXdNZXNzYWdlEh0KEGRlZHVwbGljYXRpb25faWQYBSABKAlIAYgBARIUCgdmYWlsdXJlGAYgASgJSAKIAQESKQoFb3JkZXIYByABKAsyFS5rcXVldWV5LnYxLlNlbmRPcmRlckgDiAEBQgsKCV9vYnN0YWNsZUITChFfZGVkdXBsaWNhdGlvbl9pZEIKCghfZmFpbHVyZUIICgZfb3JkZXIiLQoJU2VuZE9yZGVyEg4KBnNvdXJjZRgBIAEoBBIQCghzZXF1ZW5jZRgCIAEoBCJVChVJbXBvcnRNZXNzYWdlc1JlcXVlc3QSDQoFcXVldWUYASABKAkSLQoIbWVzc2FnZXMYAiADKAsyGy5rcXVldWV5LnYxLkltcG9ydGVkTWVzc2FnZSKCAQoPSW1wb3J0ZWRNZXNzYWdlEhEKCWltcG9ydF9pZBgBIAEoCRInCgdtZXNzYWdlGAIgASgLMhYua3F1ZXVleS52MS5OZXdNZXNzYWdlEikKBW9yZGVyGAMgASgLMhUua3F1ZXVleS52MS5TZW5kT3JkZXJIAIgBAUIICgZfb3JkZXIiQwoWSW1wb3J0TWVzc2FnZXNSZXNwb25zZRIpCgdyZXN1bHRzGAEgAygLMhgua3F1ZXVleS52MS5JbXBvcnRSZXN1bHQiRwoMSW1wb3J0UmVzdWx0Eg8KB291dGNvbWUYASABKAkSFwoKbWVzc2FnZV9pZBgCIAEoCUgAiAEBQg0KC19tZXNzYWdlX2lkIkMKEUxvY2tFeHBvcnRSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhAKCGV4cGVjdGVkGAIgASgJEg0KBXRva2VuGAMgASgJIiMKEkxvY2tFeHBvcnRSZXNwb25zZRINCgV0b2tlbhgBIAEoCSI3ChVSZW1vdmVNZXNzYWdlc1JlcXVlc3QSDQoFcXVldWUYASABKAkSDwoHaGFuZGxlcxgCIAMoCSIYChZSZW1vdmVNZXNzYWdlc1Jlc3BvbnNlMr4KCgpKb2JTZXJ2aWNlElQKDUNhbmNlbE1lc3NhZ2USIC5rcXVldWV5LnYxLkNhbmNlbE1lc3NhZ2VSZXF1ZXN0GiEua3F1ZXVleS52MS5DaGFuZ2VNZXNzYWdlUmVzcG9uc2USXAoRUmVzY2hlZHVsZU1lc3NhZ2USJC5rcXVldWV5LnYxLlJlc2NoZWR1bGVNZXNzYWdlUmVxdWVzdBohLmtxdWV1ZXkudjEuQ2hhbmdlTWVzc2FnZVJlc3BvbnNlElIKDFJldHJ5TWVzc2FnZRIfLmtxdWV1ZXkudjEuUmV0cnlNZXNzYWdlUmVxdWVzdBohLmtxdWV1ZXkudjEuQ2hhbmdlTWVzc2FnZVJlc3BvbnNlEkUKCENvbXBsZXRlEhsua3F1ZXVleS52MS5Db21wbGV0ZVJlcXVlc3QaHC5rcXVldWV5LnYxLkNvbXBsZXRlUmVzcG9uc2USVAoNQ29tcGxldGVCYXRjaBIgLmtxdWV1ZXkudjEuQ29tcGxldGVCYXRjaFJlcXVlc3QaIS5rcXVldWV5LnYxLkNvbXBsZXRlQmF0Y2hSZXNwb25zZRJICglHZXRSZXN1bHQSHC5rcXVldWV5LnYxLkdldFJlc3VsdFJlcXVlc3QaHS5rcXVldWV5LnYxLkdldFJlc3VsdFJlc3BvbnNlEk4KC1B1dFNjaGVkdWxlEh4ua3F1ZXVleS52MS5QdXRTY2hlZHVsZVJlcXVlc3QaHy5rcXVldWV5LnYxLlB1dFNjaGVkdWxlUmVzcG9uc2USVAoNTGlzdFNjaGVkdWxlcxIgLmtxdWV1ZXkudjEuTGlzdFNjaGVkdWxlc1JlcXVlc3QaIS5rcXVldWV5LnYxLkxpc3RTY2hlZHVsZXNSZXNwb25zZRJRCg5EZWxldGVTY2hlZHVsZRIbLmtxdWV1ZXkudjEuU2NoZWR1bGVSZXF1ZXN0GiIua3F1ZXVleS52MS5DaGFuZ2VTY2hlZHVsZVJlc3BvbnNlElAKDVBhdXNlU2NoZWR1bGUSGy5rcXVldWV5LnYxLlNjaGVkdWxlUmVxdWVzdBoiLmtxdWV1ZXkudjEuQ2hhbmdlU2NoZWR1bGVSZXNwb25zZRJRCg5SZXN1bWVTY2hlZHVsZRIbLmtxdWV1ZXkudjEuU2NoZWR1bGVSZXF1ZXN0GiIua3F1ZXVleS52MS5DaGFuZ2VTY2hlZHVsZVJlc3BvbnNlEksKC1J1blNjaGVkdWxlEhsua3F1ZXVleS52MS5TY2hlZHVsZVJlcXVlc3QaHy5rcXVldWV5LnYxLlJ1blNjaGVkdWxlUmVzcG9uc2USVwoORXhwb3J0TWVzc2FnZXMSIS5rcXVldWV5LnYxLkV4cG9ydE1lc3NhZ2VzUmVxdWVzdBoiLmtxdWV1ZXkudjEuRXhwb3J0TWVzc2FnZXNSZXNwb25zZRJXCg5SZW1vdmVNZXNzYWdlcxIhLmtxdWV1ZXkudjEuUmVtb3ZlTWVzc2FnZXNSZXF1ZXN0GiIua3F1ZXVleS52MS5SZW1vdmVNZXNzYWdlc1Jlc3BvbnNlElcKDkltcG9ydE1lc3NhZ2VzEiEua3F1ZXVleS52MS5JbXBvcnRNZXNzYWdlc1JlcXVlc3QaIi5rcXVldWV5LnYxLkltcG9ydE1lc3NhZ2VzUmVzcG9uc2USSwoKTG9ja0V4cG9ydBIdLmtxdWV1ZXkudjEuTG9ja0V4cG9ydFJlcXVlc3QaHi5rcXVldWV5LnYxLkxvY2tFeHBvcnRSZXNwb25zZUIWWhRrcXVldWV5L3YxO2txdWV1ZXl2MWIGcHJvdG8z", [file_kqueuey_v1_error, file_kqueuey_v1_job_types, file_kqueuey_v1_queue]);
+  fileDesc("ChVrcXVldWV5L3YxL2pvYnMucHJvdG8SCmtxdWV1ZXkudjEi7wEKFENhbmNlbE1lc3NhZ2VSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhQKCm1lc3NhZ2VfaWQYAiABKAlIABIOCgRzbG90GAMgASgJSAASGgoQZGVkdXBsaWNhdGlvbl9pZBgGIAEoCUgAEg8KB3J1bm5pbmcYBCABKAgSEAoIc2VxdWVuY2UYBSABKAQSNwoJc2VsZWN0aW9uGAcgASgLMh8ua3F1ZXVleS52MS5EZWFkTGV0dGVyU2VsZWN0aW9uSAGIAQESEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZ0YXJnZXRCDAoKX3NlbGVjdGlvbiLkAQoYUmVzY2hlZHVsZU1lc3NhZ2VSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhQKCm1lc3NhZ2VfaWQYAiABKAlIABIOCgRzbG90GAMgASgJSAASGgoQZGVkdXBsaWNhdGlvbl9pZBgGIAEoCUgAEhAKCGRlbGF5X21zGAQgASgNEhoKDWxvbmdfZGVsYXlfbXMYBSABKARIAYgBARIZChFhY2NlcHRfaW5jb21wbGV0ZRgHIAEoCBISCgpyZXF1ZXN0X2lkGA8gASgJQggKBnRhcmdldEIQCg5fbG9uZ19kZWxheV9tcyKlAQoTUmV0cnlNZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRISCgptZXNzYWdlX2lkGAIgASgJEjcKCXNlbGVjdGlvbhgDIAEoCzIfLmtxdWV1ZXkudjEuRGVhZExldHRlclNlbGVjdGlvbkgAiAEBEhAKCHNlcXVlbmNlGAQgASgEEhIKCnJlcXVlc3RfaWQYDyABKAlCDAoKX3NlbGVjdGlvbiJxChhEZWxldGVEZWFkTGV0dGVyc1JlcXVlc3QSMgoJc2VsZWN0aW9uGAEgASgLMh8ua3F1ZXVleS52MS5EZWFkTGV0dGVyU2VsZWN0aW9uEg0KBWFmdGVyGAIgASgEEhIKCnJlcXVlc3RfaWQYDyABKAkifAoZRGVsZXRlRGVhZExldHRlcnNSZXNwb25zZRIPCgdkZWxldGVkGAEgASgNEiYKBGxlZnQYAiADKAsyGC5rcXVldWV5LnYxLkxlZnRNZXNzYWdlcxIXCgpuZXh0X2FmdGVyGAMgASgESACIAQFCDQoLX25leHRfYWZ0ZXIiKAoVQ2hhbmdlTWVzc2FnZVJlc3BvbnNlEg8KB291dGNvbWUYASABKAkiwAEKD0NvbXBsZXRlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIWCg5yZWNlaXB0X2hhbmRsZRgCIAEoCRIOCgR0ZXh0GAMgASgJSAASDgoEZGF0YRgEIAEoDEgAEhkKD29taXNzaW9uX3JlYXNvbhgGIAEoCUgAEi0KCG1lc3NhZ2VzGAUgAygLMhsua3F1ZXVleS52MS5Gb2xsb3dVcE1lc3NhZ2USEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZyZXN1bHQiWAoPRm9sbG93VXBNZXNzYWdlEg0KBXF1ZXVlGAEgASgJEicKB21lc3NhZ2UYAiABKAsyFi5rcXVldWV5LnYxLk5ld01lc3NhZ2USDQoFdG9waWMYAyABKAkiOAoQQ29tcGxldGVSZXNwb25zZRIPCgdvdXRjb21lGAEgASgJEhMKC21lc3NhZ2VfaWRzGAIgAygJImUKFENvbXBsZXRlQmF0Y2hSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEioKB2VudHJpZXMYAiADKAsyGS5rcXVldWV5LnYxLkNvbXBsZXRlRW50cnkSEgoKcmVxdWVzdF9pZBgPIAEoCSKvAQoNQ29tcGxldGVFbnRyeRIWCg5yZWNlaXB0X2hhbmRsZRgCIAEoCRIOCgR0ZXh0GAMgASgJSAASDgoEZGF0YRgEIAEoDEgAEhkKD29taXNzaW9uX3JlYXNvbhgGIAEoCUgAEi0KCG1lc3NhZ2VzGAUgAygLMhsua3F1ZXVleS52MS5Gb2xsb3dVcE1lc3NhZ2USEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZyZXN1bHQiRAoVQ29tcGxldGVCYXRjaFJlc3BvbnNlEisKB3Jlc3VsdHMYASADKAsyGi5rcXVldWV5LnYxLkNvbXBsZXRlUmVzdWx0Im0KDkNvbXBsZXRlUmVzdWx0Eg8KB291dGNvbWUYASABKAkSEwoLbWVzc2FnZV9pZHMYAiADKAkSKwoFZXJyb3IYAyABKAsyFy5rcXVldWV5LnYxLkVycm9yRGV0YWlsSACIAQFCCAoGX2Vycm9yImkKEEdldFJlc3VsdFJlcXVlc3QSDQoFcXVldWUYASABKAkSEgoKbWVzc2FnZV9pZBgCIAEoCRIPCgd3YWl0X21zGAMgASgNEhMKC21lc3NhZ2VfaWRzGAQgAygJEgwKBHNsb3QYBSABKAkipAIKEUdldFJlc3VsdFJlc3BvbnNlEg4KBnN0YXR1cxgBIAEoCRIOCgR0ZXh0GAIgASgJSAASDgoEZGF0YRgDIAEoDEgAEhUKCHByb2dyZXNzGAQgASgJSAGIAQESFAoHZmFpbHVyZRgFIAEoCUgCiAEBEioKB3Jlc3VsdHMYBiADKAsyGS5rcXVldWV5LnYxLk1lc3NhZ2VSZXN1bHQSFwoKbWVzc2FnZV9pZBgHIAEoCUgDiAEBEi4KCGNoaWxkcmVuGAggASgLMhcua3F1ZXVleS52MS5DaGlsZENvdW50c0gEiAEBQggKBnJlc3VsdEILCglfcHJvZ3Jlc3NCCgoIX2ZhaWx1cmVCDQoLX21lc3NhZ2VfaWRCCwoJX2NoaWxkcmVuIuABCg1NZXNzYWdlUmVzdWx0Eg4KBnN0YXR1cxgBIAEoCRIOCgR0ZXh0GAIgASgJSAASDgoEZGF0YRgDIAEoDEgAEhUKCHByb2dyZXNzGAQgASgJSAGIAQESFAoHZmFpbHVyZRgFIAEoCUgCiAEBEhIKCm1lc3NhZ2VfaWQYBiABKAkSLgoIY2hpbGRyZW4YCCABKAsyFy5rcXVldWV5LnYxLkNoaWxkQ291bnRzSAOIAQFCCAoGcmVzdWx0QgsKCV9wcm9ncmVzc0IKCghfZmFpbHVyZUILCglfY2hpbGRyZW4inwEKElNjaGVkdWxlRGVmaW5pdGlvbhIOCgRjcm9uGAEgASgJSAASEgoIZXZlcnlfbXMYAiABKA1IABIRCgl0aW1lX3pvbmUYAyABKAkSJwoHbWVzc2FnZRgEIAEoCzIWLmtxdWV1ZXkudjEuTmV3TWVzc2FnZRIOCgZtaXNzZWQYBSABKAkSDwoHb3ZlcmxhcBgGIAEoCUIICgZ0aW1pbmcivQEKCFNjaGVkdWxlEgwKBG5hbWUYASABKAkSMgoKZGVmaW5pdGlvbhgCIAEoCzIeLmtxdWV1ZXkudjEuU2NoZWR1bGVEZWZpbml0aW9uEhEKCWlzX3BhdXNlZBgDIAEoCBIUCgxuZXh0X3J1bnNfbXMYBCADKAQSGAoLbGFzdF9ydW5fbXMYBSABKARIAIgBARISCgVxdWV1ZRgKIAEoCUgBiAEBQg4KDF9sYXN0X3J1bl9tc0IICgZfcXVldWUikgEKElB1dFNjaGVkdWxlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIMCgRuYW1lGAIgASgJEjIKCmRlZmluaXRpb24YAyABKAsyHi5rcXVldWV5LnYxLlNjaGVkdWxlRGVmaW5pdGlvbhIXCg9vbmx5X2lmX21pc3NpbmcYBCABKAgSEgoKcmVxdWVzdF9pZBgPIAEoCSJgChNQdXRTY2hlZHVsZVJlc3BvbnNlEg8KB291dGNvbWUYASABKAkSKwoIc2NoZWR1bGUYAiABKAsyFC5rcXVldWV5LnYxLlNjaGVkdWxlSACIAQFCCwoJX3NjaGVkdWxlIlEKFExpc3RTY2hlZHVsZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEg0KBWFmdGVyGAIgASgJEg0KBWxpbWl0GAMgASgNEgwKBG5hbWUYBCABKAkiaAoVTGlzdFNjaGVkdWxlc1Jlc3BvbnNlEicKCXNjaGVkdWxlcxgBIAMoCzIULmtxdWV1ZXkudjEuU2NoZWR1bGUSFwoKbmV4dF9hZnRlchgCIAEoCUgAiAEBQg0KC19uZXh0X2FmdGVyIkIKD1NjaGVkdWxlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIMCgRuYW1lGAIgASgJEhIKCnJlcXVlc3RfaWQYDyABKAkiKQoWQ2hhbmdlU2NoZWR1bGVSZXNwb25zZRIPCgdjaGFuZ2VkGAEgASgIIikKE1J1blNjaGVkdWxlUmVzcG9uc2USEgoKbWVzc2FnZV9pZBgBIAEoCSJEChVFeHBvcnRNZXNzYWdlc1JlcXVlc3QSDQoFcXVldWUYASABKAkSDQoFYWZ0ZXIYAiABKAkSDQoFbGltaXQYAyABKA0iggEKFkV4cG9ydE1lc3NhZ2VzUmVzcG9uc2USLQoIbWVzc2FnZXMYASADKAsyGy5rcXVldWV5LnYxLkV4cG9ydGVkTWVzc2FnZRIXCgpuZXh0X2FmdGVyGAIgASgJSACIAQESEQoJaXNfcGF1c2VkGAMgASgIQg0KC19uZXh0X2FmdGVyIo0CCg9FeHBvcnRlZE1lc3NhZ2USEgoKbWVzc2FnZV9pZBgBIAEoCRIOCgZoYW5kbGUYAiABKAkSFQoIb2JzdGFjbGUYAyABKAlIAIgBARInCgdtZXNzYWdlGAQgASgLMhYua3F1ZXVleS52MS5OZXdNZXNzYWdlEh0KEGRlZHVwbGljYXRpb25faWQYBSABKAlIAYgBARIUCgdmYWlsdXJlGAYgASgJSAKIAQESKQoFb3JkZXIYByABKAsyFS5rcXVldWV5LnYxLlNlbmRPcmRlckgDiAEBQgsKCV9vYnN0YWNsZUITChFfZGVkdXBsaWNhdGlvbl9pZEIKCghfZmFpbHVyZUIICgZfb3JkZXIiLQoJU2VuZE9yZGVyEg4KBnNvdXJjZRgBIAEoBBIQCghzZXF1ZW5jZRgCIAEoBCJVChVJbXBvcnRNZXNzYWdlc1JlcXVlc3QSDQoFcXVldWUYASABKAkSLQoIbWVzc2FnZXMYAiADKAsyGy5rcXVldWV5LnYxLkltcG9ydGVkTWVzc2FnZSKCAQoPSW1wb3J0ZWRNZXNzYWdlEhEKCWltcG9ydF9pZBgBIAEoCRInCgdtZXNzYWdlGAIgASgLMhYua3F1ZXVleS52MS5OZXdNZXNzYWdlEikKBW9yZGVyGAMgASgLMhUua3F1ZXVleS52MS5TZW5kT3JkZXJIAIgBAUIICgZfb3JkZXIiQwoWSW1wb3J0TWVzc2FnZXNSZXNwb25zZRIpCgdyZXN1bHRzGAEgAygLMhgua3F1ZXVleS52MS5JbXBvcnRSZXN1bHQiRwoMSW1wb3J0UmVzdWx0Eg8KB291dGNvbWUYASABKAkSFwoKbWVzc2FnZV9pZBgCIAEoCUgAiAEBQg0KC19tZXNzYWdlX2lkIkMKEUxvY2tFeHBvcnRSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhAKCGV4cGVjdGVkGAIgASgJEg0KBXRva2VuGAMgASgJIiMKEkxvY2tFeHBvcnRSZXNwb25zZRINCgV0b2tlbhgBIAEoCSI3ChVSZW1vdmVNZXNzYWdlc1JlcXVlc3QSDQoFcXVldWUYASABKAkSDwoHaGFuZGxlcxgCIAMoCSIYChZSZW1vdmVNZXNzYWdlc1Jlc3BvbnNlMqALCgpKb2JTZXJ2aWNlElQKDUNhbmNlbE1lc3NhZ2USIC5rcXVldWV5LnYxLkNhbmNlbE1lc3NhZ2VSZXF1ZXN0GiEua3F1ZXVleS52MS5DaGFuZ2VNZXNzYWdlUmVzcG9uc2USXAoRUmVzY2hlZHVsZU1lc3NhZ2USJC5rcXVldWV5LnYxLlJlc2NoZWR1bGVNZXNzYWdlUmVxdWVzdBohLmtxdWV1ZXkudjEuQ2hhbmdlTWVzc2FnZVJlc3BvbnNlElIKDFJldHJ5TWVzc2FnZRIfLmtxdWV1ZXkudjEuUmV0cnlNZXNzYWdlUmVxdWVzdBohLmtxdWV1ZXkudjEuQ2hhbmdlTWVzc2FnZVJlc3BvbnNlEmAKEURlbGV0ZURlYWRMZXR0ZXJzEiQua3F1ZXVleS52MS5EZWxldGVEZWFkTGV0dGVyc1JlcXVlc3QaJS5rcXVldWV5LnYxLkRlbGV0ZURlYWRMZXR0ZXJzUmVzcG9uc2USRQoIQ29tcGxldGUSGy5rcXVldWV5LnYxLkNvbXBsZXRlUmVxdWVzdBocLmtxdWV1ZXkudjEuQ29tcGxldGVSZXNwb25zZRJUCg1Db21wbGV0ZUJhdGNoEiAua3F1ZXVleS52MS5Db21wbGV0ZUJhdGNoUmVxdWVzdBohLmtxdWV1ZXkudjEuQ29tcGxldGVCYXRjaFJlc3BvbnNlEkgKCUdldFJlc3VsdBIcLmtxdWV1ZXkudjEuR2V0UmVzdWx0UmVxdWVzdBodLmtxdWV1ZXkudjEuR2V0UmVzdWx0UmVzcG9uc2USTgoLUHV0U2NoZWR1bGUSHi5rcXVldWV5LnYxLlB1dFNjaGVkdWxlUmVxdWVzdBofLmtxdWV1ZXkudjEuUHV0U2NoZWR1bGVSZXNwb25zZRJUCg1MaXN0U2NoZWR1bGVzEiAua3F1ZXVleS52MS5MaXN0U2NoZWR1bGVzUmVxdWVzdBohLmtxdWV1ZXkudjEuTGlzdFNjaGVkdWxlc1Jlc3BvbnNlElEKDkRlbGV0ZVNjaGVkdWxlEhsua3F1ZXVleS52MS5TY2hlZHVsZVJlcXVlc3QaIi5rcXVldWV5LnYxLkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USUAoNUGF1c2VTY2hlZHVsZRIbLmtxdWV1ZXkudjEuU2NoZWR1bGVSZXF1ZXN0GiIua3F1ZXVleS52MS5DaGFuZ2VTY2hlZHVsZVJlc3BvbnNlElEKDlJlc3VtZVNjaGVkdWxlEhsua3F1ZXVleS52MS5TY2hlZHVsZVJlcXVlc3QaIi5rcXVldWV5LnYxLkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USSwoLUnVuU2NoZWR1bGUSGy5rcXVldWV5LnYxLlNjaGVkdWxlUmVxdWVzdBofLmtxdWV1ZXkudjEuUnVuU2NoZWR1bGVSZXNwb25zZRJXCg5FeHBvcnRNZXNzYWdlcxIhLmtxdWV1ZXkudjEuRXhwb3J0TWVzc2FnZXNSZXF1ZXN0GiIua3F1ZXVleS52MS5FeHBvcnRNZXNzYWdlc1Jlc3BvbnNlElcKDlJlbW92ZU1lc3NhZ2VzEiEua3F1ZXVleS52MS5SZW1vdmVNZXNzYWdlc1JlcXVlc3QaIi5rcXVldWV5LnYxLlJlbW92ZU1lc3NhZ2VzUmVzcG9uc2USVwoOSW1wb3J0TWVzc2FnZXMSIS5rcXVldWV5LnYxLkltcG9ydE1lc3NhZ2VzUmVxdWVzdBoiLmtxdWV1ZXkudjEuSW1wb3J0TWVzc2FnZXNSZXNwb25zZRJLCgpMb2NrRXhwb3J0Eh0ua3F1ZXVleS52MS5Mb2NrRXhwb3J0UmVxdWVzdBoeLmtxdWV1ZXkudjEuTG9ja0V4cG9ydFJlc3BvbnNlQhZaFGtxdWV1ZXkvdjE7a3F1ZXVleXYxYgZwcm90bzM", [file_kqueuey_v1_error, file_kqueuey_v1_job_types, file_kqueuey_v1_queue]);
 
 /**
  * @generated from message kqueuey.v1.CancelMessageRequest
@@ -58,6 +58,11 @@ export type CancelMessageRequest = Message<"kqueuey.v1.CancelMessageRequest"> & 
    * for a dead letter. If the message is not there, it is searched as usual.
    */
   sequence: bigint;
+
+  /**
+   * Replaces `queue`, and requires `message_id`. The message is deleted only if it is one of the selected letters.
+   */
+  selection?: DeadLetterSelection | undefined;
 
   requestId: string;
 };
@@ -125,6 +130,16 @@ export type RetryMessageRequest = Message<"kqueuey.v1.RetryMessageRequest"> & {
 
   messageId: string;
 
+  /**
+   * Replaces `queue`. The message is retried only if it is one of the selected letters.
+   */
+  selection?: DeadLetterSelection | undefined;
+
+  /**
+   * As in CancelMessageRequest.
+   */
+  sequence: bigint;
+
   requestId: string;
 };
 
@@ -136,6 +151,54 @@ export const RetryMessageRequestSchema: GenMessage<RetryMessageRequest> = /*@__P
   messageDesc(file_kqueuey_v1_jobs, 2);
 
 /**
+ * @generated from message kqueuey.v1.DeleteDeadLettersRequest
+ */
+export type DeleteDeadLettersRequest = Message<"kqueuey.v1.DeleteDeadLettersRequest"> & {
+  selection?: DeadLetterSelection | undefined;
+
+  /**
+   * The `next_after` of the previous call.
+   */
+  after: bigint;
+
+  requestId: string;
+};
+
+/**
+ * Describes the message kqueuey.v1.DeleteDeadLettersRequest.
+ * Use `create(DeleteDeadLettersRequestSchema)` to create a new message.
+ */
+export const DeleteDeadLettersRequestSchema: GenMessage<DeleteDeadLettersRequest> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_jobs, 3);
+
+/**
+ * @generated from message kqueuey.v1.DeleteDeadLettersResponse
+ */
+export type DeleteDeadLettersResponse = Message<"kqueuey.v1.DeleteDeadLettersResponse"> & {
+  /**
+   * The number of letters that this call has deleted. A retry may not count those that an earlier attempt deleted.
+   */
+  deleted: number;
+
+  /**
+   * The selected letters that this call has passed without deleting them. Add up the counts of all calls.
+   */
+  left: LeftMessages[];
+
+  /**
+   * Absent once the whole selection has been passed. A call may delete nothing and still not be the last.
+   */
+  nextAfter?: bigint | undefined;
+};
+
+/**
+ * Describes the message kqueuey.v1.DeleteDeadLettersResponse.
+ * Use `create(DeleteDeadLettersResponseSchema)` to create a new message.
+ */
+export const DeleteDeadLettersResponseSchema: GenMessage<DeleteDeadLettersResponse> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_jobs, 4);
+
+/**
  * @generated from message kqueuey.v1.ChangeMessageResponse
  */
 export type ChangeMessageResponse = Message<"kqueuey.v1.ChangeMessageResponse"> & {
@@ -143,6 +206,8 @@ export type ChangeMessageResponse = Message<"kqueuey.v1.ChangeMessageResponse"> 
    * `cancelled`, `rescheduled` or `retried` if the call took effect. Otherwise the reason why it did not:
    * `in_flight`: a worker holds the message; `moving`: it is on its way to another queue; `gone`: it does not exist;
    * `not_dead_letter`: a retry named a message that is not a dead letter; `dead_letter`: a reschedule named one.
+   * With a selection, a message of the store that is no dead letter is `not_dead_letter`, and any other message outside
+   * the selection is `gone`.
    */
   outcome: string;
 };
@@ -152,7 +217,7 @@ export type ChangeMessageResponse = Message<"kqueuey.v1.ChangeMessageResponse"> 
  * Use `create(ChangeMessageResponseSchema)` to create a new message.
  */
 export const ChangeMessageResponseSchema: GenMessage<ChangeMessageResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 3);
+  messageDesc(file_kqueuey_v1_jobs, 5);
 
 /**
  * @generated from message kqueuey.v1.CompleteRequest
@@ -195,7 +260,7 @@ export type CompleteRequest = Message<"kqueuey.v1.CompleteRequest"> & {
  * Use `create(CompleteRequestSchema)` to create a new message.
  */
 export const CompleteRequestSchema: GenMessage<CompleteRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 4);
+  messageDesc(file_kqueuey_v1_jobs, 6);
 
 /**
  * A message that is sent together with an acknowledgement.
@@ -221,7 +286,7 @@ export type FollowUpMessage = Message<"kqueuey.v1.FollowUpMessage"> & {
  * Use `create(FollowUpMessageSchema)` to create a new message.
  */
 export const FollowUpMessageSchema: GenMessage<FollowUpMessage> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 5);
+  messageDesc(file_kqueuey_v1_jobs, 7);
 
 /**
  * @generated from message kqueuey.v1.CompleteResponse
@@ -243,7 +308,7 @@ export type CompleteResponse = Message<"kqueuey.v1.CompleteResponse"> & {
  * Use `create(CompleteResponseSchema)` to create a new message.
  */
 export const CompleteResponseSchema: GenMessage<CompleteResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 6);
+  messageDesc(file_kqueuey_v1_jobs, 8);
 
 /**
  * @generated from message kqueuey.v1.CompleteBatchRequest
@@ -268,7 +333,7 @@ export type CompleteBatchRequest = Message<"kqueuey.v1.CompleteBatchRequest"> & 
  * Use `create(CompleteBatchRequestSchema)` to create a new message.
  */
 export const CompleteBatchRequestSchema: GenMessage<CompleteBatchRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 7);
+  messageDesc(file_kqueuey_v1_jobs, 9);
 
 /**
  * The fields of a CompleteRequest. An entry may be retried in another batch, or with Complete.
@@ -302,7 +367,7 @@ export type CompleteEntry = Message<"kqueuey.v1.CompleteEntry"> & {
  * Use `create(CompleteEntrySchema)` to create a new message.
  */
 export const CompleteEntrySchema: GenMessage<CompleteEntry> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 8);
+  messageDesc(file_kqueuey_v1_jobs, 10);
 
 /**
  * @generated from message kqueuey.v1.CompleteBatchResponse
@@ -319,7 +384,7 @@ export type CompleteBatchResponse = Message<"kqueuey.v1.CompleteBatchResponse"> 
  * Use `create(CompleteBatchResponseSchema)` to create a new message.
  */
 export const CompleteBatchResponseSchema: GenMessage<CompleteBatchResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 9);
+  messageDesc(file_kqueuey_v1_jobs, 11);
 
 /**
  * @generated from message kqueuey.v1.CompleteResult
@@ -343,7 +408,7 @@ export type CompleteResult = Message<"kqueuey.v1.CompleteResult"> & {
  * Use `create(CompleteResultSchema)` to create a new message.
  */
 export const CompleteResultSchema: GenMessage<CompleteResult> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 10);
+  messageDesc(file_kqueuey_v1_jobs, 12);
 
 /**
  * @generated from message kqueuey.v1.GetResultRequest
@@ -379,7 +444,7 @@ export type GetResultRequest = Message<"kqueuey.v1.GetResultRequest"> & {
  * Use `create(GetResultRequestSchema)` to create a new message.
  */
 export const GetResultRequestSchema: GenMessage<GetResultRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 11);
+  messageDesc(file_kqueuey_v1_jobs, 13);
 
 /**
  * @generated from message kqueuey.v1.GetResultResponse
@@ -437,7 +502,7 @@ export type GetResultResponse = Message<"kqueuey.v1.GetResultResponse"> & {
  * Use `create(GetResultResponseSchema)` to create a new message.
  */
 export const GetResultResponseSchema: GenMessage<GetResultResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 12);
+  messageDesc(file_kqueuey_v1_jobs, 14);
 
 /**
  * The status of one of several messages. The fields are described in GetResultResponse.
@@ -472,7 +537,7 @@ export type MessageResult = Message<"kqueuey.v1.MessageResult"> & {
  * Use `create(MessageResultSchema)` to create a new message.
  */
 export const MessageResultSchema: GenMessage<MessageResult> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 13);
+  messageDesc(file_kqueuey_v1_jobs, 15);
 
 /**
  * What a schedule sends, and when.
@@ -524,7 +589,7 @@ export type ScheduleDefinition = Message<"kqueuey.v1.ScheduleDefinition"> & {
  * Use `create(ScheduleDefinitionSchema)` to create a new message.
  */
 export const ScheduleDefinitionSchema: GenMessage<ScheduleDefinition> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 14);
+  messageDesc(file_kqueuey_v1_jobs, 16);
 
 /**
  * @generated from message kqueuey.v1.Schedule
@@ -557,7 +622,7 @@ export type Schedule = Message<"kqueuey.v1.Schedule"> & {
  * Use `create(ScheduleSchema)` to create a new message.
  */
 export const ScheduleSchema: GenMessage<Schedule> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 15);
+  messageDesc(file_kqueuey_v1_jobs, 17);
 
 /**
  * @generated from message kqueuey.v1.PutScheduleRequest
@@ -585,7 +650,7 @@ export type PutScheduleRequest = Message<"kqueuey.v1.PutScheduleRequest"> & {
  * Use `create(PutScheduleRequestSchema)` to create a new message.
  */
 export const PutScheduleRequestSchema: GenMessage<PutScheduleRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 16);
+  messageDesc(file_kqueuey_v1_jobs, 18);
 
 /**
  * @generated from message kqueuey.v1.PutScheduleResponse
@@ -607,7 +672,7 @@ export type PutScheduleResponse = Message<"kqueuey.v1.PutScheduleResponse"> & {
  * Use `create(PutScheduleResponseSchema)` to create a new message.
  */
 export const PutScheduleResponseSchema: GenMessage<PutScheduleResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 17);
+  messageDesc(file_kqueuey_v1_jobs, 19);
 
 /**
  * @generated from message kqueuey.v1.ListSchedulesRequest
@@ -639,7 +704,7 @@ export type ListSchedulesRequest = Message<"kqueuey.v1.ListSchedulesRequest"> & 
  * Use `create(ListSchedulesRequestSchema)` to create a new message.
  */
 export const ListSchedulesRequestSchema: GenMessage<ListSchedulesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 18);
+  messageDesc(file_kqueuey_v1_jobs, 20);
 
 /**
  * @generated from message kqueuey.v1.ListSchedulesResponse
@@ -658,7 +723,7 @@ export type ListSchedulesResponse = Message<"kqueuey.v1.ListSchedulesResponse"> 
  * Use `create(ListSchedulesResponseSchema)` to create a new message.
  */
 export const ListSchedulesResponseSchema: GenMessage<ListSchedulesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 19);
+  messageDesc(file_kqueuey_v1_jobs, 21);
 
 /**
  * @generated from message kqueuey.v1.ScheduleRequest
@@ -676,7 +741,7 @@ export type ScheduleRequest = Message<"kqueuey.v1.ScheduleRequest"> & {
  * Use `create(ScheduleRequestSchema)` to create a new message.
  */
 export const ScheduleRequestSchema: GenMessage<ScheduleRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 20);
+  messageDesc(file_kqueuey_v1_jobs, 22);
 
 /**
  * @generated from message kqueuey.v1.ChangeScheduleResponse
@@ -693,7 +758,7 @@ export type ChangeScheduleResponse = Message<"kqueuey.v1.ChangeScheduleResponse"
  * Use `create(ChangeScheduleResponseSchema)` to create a new message.
  */
 export const ChangeScheduleResponseSchema: GenMessage<ChangeScheduleResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 21);
+  messageDesc(file_kqueuey_v1_jobs, 23);
 
 /**
  * @generated from message kqueuey.v1.RunScheduleResponse
@@ -707,7 +772,7 @@ export type RunScheduleResponse = Message<"kqueuey.v1.RunScheduleResponse"> & {
  * Use `create(RunScheduleResponseSchema)` to create a new message.
  */
 export const RunScheduleResponseSchema: GenMessage<RunScheduleResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 22);
+  messageDesc(file_kqueuey_v1_jobs, 24);
 
 /**
  * @generated from message kqueuey.v1.ExportMessagesRequest
@@ -731,7 +796,7 @@ export type ExportMessagesRequest = Message<"kqueuey.v1.ExportMessagesRequest"> 
  * Use `create(ExportMessagesRequestSchema)` to create a new message.
  */
 export const ExportMessagesRequestSchema: GenMessage<ExportMessagesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 23);
+  messageDesc(file_kqueuey_v1_jobs, 25);
 
 /**
  * @generated from message kqueuey.v1.ExportMessagesResponse
@@ -758,7 +823,7 @@ export type ExportMessagesResponse = Message<"kqueuey.v1.ExportMessagesResponse"
  * Use `create(ExportMessagesResponseSchema)` to create a new message.
  */
 export const ExportMessagesResponseSchema: GenMessage<ExportMessagesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 24);
+  messageDesc(file_kqueuey_v1_jobs, 26);
 
 /**
  * @generated from message kqueuey.v1.ExportedMessage
@@ -800,7 +865,7 @@ export type ExportedMessage = Message<"kqueuey.v1.ExportedMessage"> & {
  * Use `create(ExportedMessageSchema)` to create a new message.
  */
 export const ExportedMessageSchema: GenMessage<ExportedMessage> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 25);
+  messageDesc(file_kqueuey_v1_jobs, 27);
 
 /**
  * Of two messages with the same `source`, the one with the higher `sequence` is newer. Both numbers are below 2^48.
@@ -818,7 +883,7 @@ export type SendOrder = Message<"kqueuey.v1.SendOrder"> & {
  * Use `create(SendOrderSchema)` to create a new message.
  */
 export const SendOrderSchema: GenMessage<SendOrder> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 26);
+  messageDesc(file_kqueuey_v1_jobs, 28);
 
 /**
  * @generated from message kqueuey.v1.ImportMessagesRequest
@@ -837,7 +902,7 @@ export type ImportMessagesRequest = Message<"kqueuey.v1.ImportMessagesRequest"> 
  * Use `create(ImportMessagesRequestSchema)` to create a new message.
  */
 export const ImportMessagesRequestSchema: GenMessage<ImportMessagesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 27);
+  messageDesc(file_kqueuey_v1_jobs, 29);
 
 /**
  * @generated from message kqueuey.v1.ImportedMessage
@@ -861,7 +926,7 @@ export type ImportedMessage = Message<"kqueuey.v1.ImportedMessage"> & {
  * Use `create(ImportedMessageSchema)` to create a new message.
  */
 export const ImportedMessageSchema: GenMessage<ImportedMessage> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 28);
+  messageDesc(file_kqueuey_v1_jobs, 30);
 
 /**
  * @generated from message kqueuey.v1.ImportMessagesResponse
@@ -878,7 +943,7 @@ export type ImportMessagesResponse = Message<"kqueuey.v1.ImportMessagesResponse"
  * Use `create(ImportMessagesResponseSchema)` to create a new message.
  */
 export const ImportMessagesResponseSchema: GenMessage<ImportMessagesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 29);
+  messageDesc(file_kqueuey_v1_jobs, 31);
 
 /**
  * @generated from message kqueuey.v1.ImportResult
@@ -900,7 +965,7 @@ export type ImportResult = Message<"kqueuey.v1.ImportResult"> & {
  * Use `create(ImportResultSchema)` to create a new message.
  */
 export const ImportResultSchema: GenMessage<ImportResult> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 30);
+  messageDesc(file_kqueuey_v1_jobs, 32);
 
 /**
  * @generated from message kqueuey.v1.LockExportRequest
@@ -924,7 +989,7 @@ export type LockExportRequest = Message<"kqueuey.v1.LockExportRequest"> & {
  * Use `create(LockExportRequestSchema)` to create a new message.
  */
 export const LockExportRequestSchema: GenMessage<LockExportRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 31);
+  messageDesc(file_kqueuey_v1_jobs, 33);
 
 /**
  * @generated from message kqueuey.v1.LockExportResponse
@@ -941,7 +1006,7 @@ export type LockExportResponse = Message<"kqueuey.v1.LockExportResponse"> & {
  * Use `create(LockExportResponseSchema)` to create a new message.
  */
 export const LockExportResponseSchema: GenMessage<LockExportResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 32);
+  messageDesc(file_kqueuey_v1_jobs, 34);
 
 /**
  * @generated from message kqueuey.v1.RemoveMessagesRequest
@@ -960,7 +1025,7 @@ export type RemoveMessagesRequest = Message<"kqueuey.v1.RemoveMessagesRequest"> 
  * Use `create(RemoveMessagesRequestSchema)` to create a new message.
  */
 export const RemoveMessagesRequestSchema: GenMessage<RemoveMessagesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 33);
+  messageDesc(file_kqueuey_v1_jobs, 35);
 
 /**
  * @generated from message kqueuey.v1.RemoveMessagesResponse
@@ -973,7 +1038,7 @@ export type RemoveMessagesResponse = Message<"kqueuey.v1.RemoveMessagesResponse"
  * Use `create(RemoveMessagesResponseSchema)` to create a new message.
  */
 export const RemoveMessagesResponseSchema: GenMessage<RemoveMessagesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 34);
+  messageDesc(file_kqueuey_v1_jobs, 36);
 
 /**
  * Acts on single messages, returns their results and manages schedules. `request_id` works as in QueueService.
@@ -1010,6 +1075,17 @@ export const JobService: GenService<{
     methodKind: "unary";
     input: typeof RetryMessageRequestSchema;
     output: typeof ChangeMessageResponseSchema;
+  },
+  /**
+   * Deletes selected dead letters. One call deletes about 1,000, so repeat it until `next_after` is absent. Repeating
+   * a call is harmless. Errors: QUEUE_NOT_FOUND, INVALID_ARGUMENT.
+   *
+   * @generated from rpc kqueuey.v1.JobService.DeleteDeadLetters
+   */
+  deleteDeadLetters: {
+    methodKind: "unary";
+    input: typeof DeleteDeadLettersRequestSchema;
+    output: typeof DeleteDeadLettersResponseSchema;
   },
   /**
    * Acknowledges one delivery, stores its result and sends further messages in one step. Nothing happens unless the

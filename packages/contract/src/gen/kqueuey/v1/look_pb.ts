@@ -4,7 +4,7 @@
 
 import type { GenFile, GenMessage } from "@bufbuild/protobuf/codegenv2";
 import { fileDesc, messageDesc } from "@bufbuild/protobuf/codegenv2";
-import type { JobDetails } from "./job_types_pb.ts";
+import type { DeadLetterSelection, JobDetails } from "./job_types_pb.ts";
 import { file_kqueuey_v1_job_types } from "./job_types_pb.ts";
 import type { MessageAttribute } from "./queue_pb.ts";
 import { file_kqueuey_v1_queue } from "./queue_pb.ts";
@@ -14,7 +14,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/look.proto.
  */
 export const file_kqueuey_v1_look: GenFile = /*@__PURE__*/
-  fileDesc("ChVrcXVldWV5L3YxL2xvb2sucHJvdG8SCmtxdWV1ZXkudjEi3wEKE1BlZWtNZXNzYWdlc1JlcXVlc3QSDQoFcXVldWUYASABKAkSDQoFc3RhdGUYAiABKAkSDQoFYWZ0ZXIYAyABKAQSDQoFbGltaXQYBCABKA0SFwoKYm9keV9ieXRlcxgFIAEoDUgAiAEBEg4KBnNlYXJjaBgKIAEoCRIQCghncm91cF9pZBgLIAEoCRITCgZjdXJzb3IYFCABKAlIAYgBARIVCghzaW5jZV9tcxgVIAEoBEgCiAEBQg0KC19ib2R5X2J5dGVzQgkKB19jdXJzb3JCCwoJX3NpbmNlX21zIrICChRQZWVrTWVzc2FnZXNSZXNwb25zZRIrCghtZXNzYWdlcxgBIAMoCzIZLmtxdWV1ZXkudjEuUGVla2VkTWVzc2FnZRIXCgpuZXh0X2FmdGVyGAIgASgESACIAQESDQoFcXVldWUYAyABKAkSFQoIZXhhbWluZWQYCiABKA1IAYgBARIXCg9wYXJ0bHlfc2VhcmNoZWQYCyABKA0SMQoHaGlzdG9yeRgEIAEoCzIbLmtxdWV1ZXkudjEuSGlzdG9yeUNvdmVyYWdlSAKIAQESLwoGZm9sbG93GBQgASgLMhoua3F1ZXVleS52MS5Gb2xsb3dQb3NpdGlvbkgDiAEBQg0KC19uZXh0X2FmdGVyQgsKCV9leGFtaW5lZEIKCghfaGlzdG9yeUIJCgdfZm9sbG93IkMKDkZvbGxvd1Bvc2l0aW9uEg4KBmN1cnNvchgBIAEoCRIQCghoYXNfbW9yZRgCIAEoCBIPCgdoYXNfZ2FwGAMgASgIIjQKD0hpc3RvcnlDb3ZlcmFnZRIQCghzaW5jZV9tcxgBIAEoBBIPCgdldmljdGVkGAIgASgEIuoBCg9GaW5pc2hlZERldGFpbHMSDwoHb3V0Y29tZRgBIAEoCRIWCg5maW5pc2hlZF9hdF9tcxgCIAEoBBIPCgd3YWl0X21zGAMgASgEEhMKBnJ1bl9tcxgEIAEoBEgAiAEBEhMKBndvcmtlchgFIAEoCUgBiAEBEhMKC3dhc19ydW5uaW5nGAYgASgIEhUKDXBvc3Rwb25lbWVudHMYByABKA0SFQoNaW50ZXJydXB0aW9ucxgIIAEoDRIaChJvbWl0dGVkX2F0dHJpYnV0ZXMYCSABKA1CCQoHX3J1bl9tc0IJCgdfd29ya2VyIqMGCg1QZWVrZWRNZXNzYWdlEhIKCm1lc3NhZ2VfaWQYASABKAkSEAoIc2VxdWVuY2UYAiABKAQSDQoFc3RhdGUYAyABKAkSDgoEdGV4dBgEIAEoCUgAEg4KBGRhdGEYBSABKAxIABITCgtib2R5X2xlbmd0aBgGIAEoDRIwCgphdHRyaWJ1dGVzGAcgAygLMhwua3F1ZXVleS52MS5NZXNzYWdlQXR0cmlidXRlEhkKDHRyYWNlX2hlYWRlchgIIAEoCUgBiAEBEg4KBnNlbmRlchgJIAEoCRISCgpzZW50X2F0X21zGAogASgEEiEKFGZpcnN0X3JlY2VpdmVkX2F0X21zGAsgASgESAKIAQESFQoNcmVjZWl2ZV9jb3VudBgMIAEoDRIZCgxyZW1haW5pbmdfbXMYDSABKARIA4gBARIVCghncm91cF9pZBgOIAEoCUgEiAEBEh0KEGRlZHVwbGljYXRpb25faWQYDyABKAlIBYgBARIfChJkZWFkX2xldHRlcl9zb3VyY2UYECABKAlIBogBARIPCgdpc19sb3N0GBEgASgIEhkKDGxhc3RfZmFpbHVyZRgSIAEoCUgHiAEBEigKA2pvYhgTIAEoCzIWLmtxdWV1ZXkudjEuSm9iRGV0YWlsc0gIiAEBEjIKCGZpbmlzaGVkGBQgASgLMhsua3F1ZXVleS52MS5GaW5pc2hlZERldGFpbHNICYgBARIXCgpwdWJsaXNoX2lkGBUgASgJSAqIAQESKwoHaGVsZF9ieRgWIAEoCzIVLmtxdWV1ZXkudjEuSm9iSG9sZGVySAuIAQFCBgoEYm9keUIPCg1fdHJhY2VfaGVhZGVyQhcKFV9maXJzdF9yZWNlaXZlZF9hdF9tc0IPCg1fcmVtYWluaW5nX21zQgsKCV9ncm91cF9pZEITChFfZGVkdXBsaWNhdGlvbl9pZEIVChNfZGVhZF9sZXR0ZXJfc291cmNlQg8KDV9sYXN0X2ZhaWx1cmVCBgoEX2pvYkILCglfZmluaXNoZWRCDQoLX3B1Ymxpc2hfaWRCCgoIX2hlbGRfYnkiaQoJSm9iSG9sZGVyEhMKBndvcmtlchgBIAEoCUgAiAEBEhIKCnJ1bm5pbmdfbXMYAiABKAQSEgoKaXNfd2FpdGluZxgDIAEoCBIUCgxpc19jYW5jZWxsZWQYBCABKAhCCQoHX3dvcmtlciI6ChVFeHBsYWluTWVzc2FnZVJlcXVlc3QSDQoFcXVldWUYASABKAkSEgoKbWVzc2FnZV9pZBgCIAEoCSKOBAoWRXhwbGFpbk1lc3NhZ2VSZXNwb25zZRIMCgR0ZXh0GAEgASgJEg4KBnJlYXNvbhgCIAEoCRIVCghzZXF1ZW5jZRgDIAEoBEgAiAEBEhUKDXJlY2VpdmVfY291bnQYBCABKA0SGQoMcmVtYWluaW5nX21zGAUgASgESAGIAQESFwoKYmxvY2tlZF9ieRgGIAEoCUgCiAEBEh4KEWRlYWRfbGV0dGVyX3F1ZXVlGAcgASgJSAOIAQESKAoDam9iGAggASgLMhYua3F1ZXVleS52MS5Kb2JEZXRhaWxzSASIAQESLgoGcmVjb3JkGAkgASgLMhkua3F1ZXVleS52MS5QZWVrZWRNZXNzYWdlSAWIAQESMQoHaGlzdG9yeRgKIAEoCzIbLmtxdWV1ZXkudjEuSGlzdG9yeUNvdmVyYWdlSAaIAQESGgoNcG9zdHBvbmVtZW50cxgLIAEoDUgHiAEBEisKB2hlbGRfYnkYDCABKAsyFS5rcXVldWV5LnYxLkpvYkhvbGRlckgIiAEBQgsKCV9zZXF1ZW5jZUIPCg1fcmVtYWluaW5nX21zQg0KC19ibG9ja2VkX2J5QhQKEl9kZWFkX2xldHRlcl9xdWV1ZUIGCgRfam9iQgkKB19yZWNvcmRCCgoIX2hpc3RvcnlCEAoOX3Bvc3Rwb25lbWVudHNCCgoIX2hlbGRfYnlCFloUa3F1ZXVleS92MTtrcXVldWV5djFiBnByb3RvMw", [file_kqueuey_v1_job_types, file_kqueuey_v1_queue]);
+  fileDesc("ChVrcXVldWV5L3YxL2xvb2sucHJvdG8SCmtxdWV1ZXkudjEipgIKE1BlZWtNZXNzYWdlc1JlcXVlc3QSDQoFcXVldWUYASABKAkSDQoFc3RhdGUYAiABKAkSDQoFYWZ0ZXIYAyABKAQSDQoFbGltaXQYBCABKA0SFwoKYm9keV9ieXRlcxgFIAEoDUgAiAEBEg4KBnNlYXJjaBgKIAEoCRIQCghncm91cF9pZBgLIAEoCRITCgZjdXJzb3IYFCABKAlIAYgBARIVCghzaW5jZV9tcxgVIAEoBEgCiAEBEjcKCXNlbGVjdGlvbhgWIAEoCzIfLmtxdWV1ZXkudjEuRGVhZExldHRlclNlbGVjdGlvbkgDiAEBQg0KC19ib2R5X2J5dGVzQgkKB19jdXJzb3JCCwoJX3NpbmNlX21zQgwKCl9zZWxlY3Rpb24isgIKFFBlZWtNZXNzYWdlc1Jlc3BvbnNlEisKCG1lc3NhZ2VzGAEgAygLMhkua3F1ZXVleS52MS5QZWVrZWRNZXNzYWdlEhcKCm5leHRfYWZ0ZXIYAiABKARIAIgBARINCgVxdWV1ZRgDIAEoCRIVCghleGFtaW5lZBgKIAEoDUgBiAEBEhcKD3BhcnRseV9zZWFyY2hlZBgLIAEoDRIxCgdoaXN0b3J5GAQgASgLMhsua3F1ZXVleS52MS5IaXN0b3J5Q292ZXJhZ2VIAogBARIvCgZmb2xsb3cYFCABKAsyGi5rcXVldWV5LnYxLkZvbGxvd1Bvc2l0aW9uSAOIAQFCDQoLX25leHRfYWZ0ZXJCCwoJX2V4YW1pbmVkQgoKCF9oaXN0b3J5QgkKB19mb2xsb3ciQwoORm9sbG93UG9zaXRpb24SDgoGY3Vyc29yGAEgASgJEhAKCGhhc19tb3JlGAIgASgIEg8KB2hhc19nYXAYAyABKAgiNAoPSGlzdG9yeUNvdmVyYWdlEhAKCHNpbmNlX21zGAEgASgEEg8KB2V2aWN0ZWQYAiABKAQi6gEKD0ZpbmlzaGVkRGV0YWlscxIPCgdvdXRjb21lGAEgASgJEhYKDmZpbmlzaGVkX2F0X21zGAIgASgEEg8KB3dhaXRfbXMYAyABKAQSEwoGcnVuX21zGAQgASgESACIAQESEwoGd29ya2VyGAUgASgJSAGIAQESEwoLd2FzX3J1bm5pbmcYBiABKAgSFQoNcG9zdHBvbmVtZW50cxgHIAEoDRIVCg1pbnRlcnJ1cHRpb25zGAggASgNEhoKEm9taXR0ZWRfYXR0cmlidXRlcxgJIAEoDUIJCgdfcnVuX21zQgkKB193b3JrZXIiuwYKDVBlZWtlZE1lc3NhZ2USEgoKbWVzc2FnZV9pZBgBIAEoCRIQCghzZXF1ZW5jZRgCIAEoBBINCgVzdGF0ZRgDIAEoCRIOCgR0ZXh0GAQgASgJSAASDgoEZGF0YRgFIAEoDEgAEhMKC2JvZHlfbGVuZ3RoGAYgASgNEjAKCmF0dHJpYnV0ZXMYByADKAsyHC5rcXVldWV5LnYxLk1lc3NhZ2VBdHRyaWJ1dGUSGQoMdHJhY2VfaGVhZGVyGAggASgJSAGIAQESDgoGc2VuZGVyGAkgASgJEhIKCnNlbnRfYXRfbXMYCiABKAQSIQoUZmlyc3RfcmVjZWl2ZWRfYXRfbXMYCyABKARIAogBARIVCg1yZWNlaXZlX2NvdW50GAwgASgNEhkKDHJlbWFpbmluZ19tcxgNIAEoBEgDiAEBEhUKCGdyb3VwX2lkGA4gASgJSASIAQESHQoQZGVkdXBsaWNhdGlvbl9pZBgPIAEoCUgFiAEBEh8KEmRlYWRfbGV0dGVyX3NvdXJjZRgQIAEoCUgGiAEBEg8KB2lzX2xvc3QYESABKAgSGQoMbGFzdF9mYWlsdXJlGBIgASgJSAeIAQESKAoDam9iGBMgASgLMhYua3F1ZXVleS52MS5Kb2JEZXRhaWxzSAiIAQESMgoIZmluaXNoZWQYFCABKAsyGy5rcXVldWV5LnYxLkZpbmlzaGVkRGV0YWlsc0gJiAEBEhcKCnB1Ymxpc2hfaWQYFSABKAlICogBARIrCgdoZWxkX2J5GBYgASgLMhUua3F1ZXVleS52MS5Kb2JIb2xkZXJIC4gBARIWCg5pc19kZWFkX2xldHRlchgXIAEoCEIGCgRib2R5Qg8KDV90cmFjZV9oZWFkZXJCFwoVX2ZpcnN0X3JlY2VpdmVkX2F0X21zQg8KDV9yZW1haW5pbmdfbXNCCwoJX2dyb3VwX2lkQhMKEV9kZWR1cGxpY2F0aW9uX2lkQhUKE19kZWFkX2xldHRlcl9zb3VyY2VCDwoNX2xhc3RfZmFpbHVyZUIGCgRfam9iQgsKCV9maW5pc2hlZEINCgtfcHVibGlzaF9pZEIKCghfaGVsZF9ieSJpCglKb2JIb2xkZXISEwoGd29ya2VyGAEgASgJSACIAQESEgoKcnVubmluZ19tcxgCIAEoBBISCgppc193YWl0aW5nGAMgASgIEhQKDGlzX2NhbmNlbGxlZBgEIAEoCEIJCgdfd29ya2VyIjoKFUV4cGxhaW5NZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRISCgptZXNzYWdlX2lkGAIgASgJIo4EChZFeHBsYWluTWVzc2FnZVJlc3BvbnNlEgwKBHRleHQYASABKAkSDgoGcmVhc29uGAIgASgJEhUKCHNlcXVlbmNlGAMgASgESACIAQESFQoNcmVjZWl2ZV9jb3VudBgEIAEoDRIZCgxyZW1haW5pbmdfbXMYBSABKARIAYgBARIXCgpibG9ja2VkX2J5GAYgASgJSAKIAQESHgoRZGVhZF9sZXR0ZXJfcXVldWUYByABKAlIA4gBARIoCgNqb2IYCCABKAsyFi5rcXVldWV5LnYxLkpvYkRldGFpbHNIBIgBARIuCgZyZWNvcmQYCSABKAsyGS5rcXVldWV5LnYxLlBlZWtlZE1lc3NhZ2VIBYgBARIxCgdoaXN0b3J5GAogASgLMhsua3F1ZXVleS52MS5IaXN0b3J5Q292ZXJhZ2VIBogBARIaCg1wb3N0cG9uZW1lbnRzGAsgASgNSAeIAQESKwoHaGVsZF9ieRgMIAEoCzIVLmtxdWV1ZXkudjEuSm9iSG9sZGVySAiIAQFCCwoJX3NlcXVlbmNlQg8KDV9yZW1haW5pbmdfbXNCDQoLX2Jsb2NrZWRfYnlCFAoSX2RlYWRfbGV0dGVyX3F1ZXVlQgYKBF9qb2JCCQoHX3JlY29yZEIKCghfaGlzdG9yeUIQCg5fcG9zdHBvbmVtZW50c0IKCghfaGVsZF9ieUIWWhRrcXVldWV5L3YxO2txdWV1ZXl2MWIGcHJvdG8z", [file_kqueuey_v1_job_types, file_kqueuey_v1_queue]);
 
 /**
  * @generated from message kqueuey.v1.PeekMessagesRequest
@@ -27,7 +27,7 @@ export type PeekMessagesRequest = Message<"kqueuey.v1.PeekMessagesRequest"> & {
    * `next` (the default): those that receives would get next, in that order;
    * `ready`, `delayed`, `in_flight`: those in the given state, oldest first; `all`: those in any state;
    * `available`: the same as `ready`, which servers before 2.1.0 require;
-   * `dead_letters`: all messages in the queue's dead-letter queue;
+   * `dead_letters`: the queue's own dead letters, in its dead-letter queue;
    * `finished`: the records in the queue's history, newest first, with at most 256 bytes of each body.
    */
   state: string;
@@ -69,6 +69,12 @@ export type PeekMessagesRequest = Message<"kqueuey.v1.PeekMessagesRequest"> & {
    * The Unix time at which an empty cursor starts. By default it starts after the newest record.
    */
   sinceMs?: bigint | undefined;
+
+  /**
+   * Replaces `queue` and `state`: returns the selected dead letters that are still stored, oldest first. The filters
+   * apply as usual.
+   */
+  selection?: DeadLetterSelection | undefined;
 };
 
 /**
@@ -309,7 +315,8 @@ export type PeekedMessage = Message<"kqueuey.v1.PeekedMessage"> & {
   deduplicationId?: string | undefined;
 
   /**
-   * For a dead-lettered message, the queue that it came from.
+   * For a dead letter, the queue in which it failed. Absent if that queue has been deleted. FindMessages also omits a
+   * queue that the caller may not inspect.
    */
   deadLetterSource?: string | undefined;
 
@@ -342,6 +349,11 @@ export type PeekedMessage = Message<"kqueuey.v1.PeekedMessage"> & {
    * Set for a message in flight.
    */
   heldBy?: JobHolder | undefined;
+
+  /**
+   * True for a dead letter, even if its source has been deleted. Attributes and failure reasons have no effect on it.
+   */
+  isDeadLetter: boolean;
 };
 
 /**
@@ -420,7 +432,7 @@ export type ExplainMessageResponse = Message<"kqueuey.v1.ExplainMessageResponse"
    * `paused`: the queue is paused; `full`: the FIFO queue has reached its in-flight limit;
    * `limited`: a rate limit, a concurrency limit or a hold delays it; `slot`: its slot has a message in flight;
    * `children`: it is a parent that waits for its children, which `job.children` counts;
-   * `moving`: it is being moved to another queue; `dead_letter`: it is in the dead-letter queue;
+   * `moving`: it is being moved to another queue; `dead_letter`: it is one of the queue's own dead letters;
    * `gone`: it was deleted, expired or never existed. `text` says which, if the leader knows.
    */
   reason: string;
