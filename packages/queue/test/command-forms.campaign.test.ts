@@ -193,6 +193,8 @@ deliver, parent                 158    7b755219  11             1           [140
 reportChildren                  32     e33b3fae  11             1           []            3
 clearReports                    32     12e13a04  11             1           []            3
 completeBatch                   89     1108b68c  11             3           [69]          3
+startMove, plan                 72     6622b936  12             1           []            3
+changeMessage, destination      30     9647b0fb  12             1           []            5
 `;
 
 /** The retry record of each kind of command, except for a receive, whose retry depends on its leases. */

@@ -463,6 +463,17 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
       sum32,
     );
   }),
+  "startMove, plan": command({
+    op: "startMove",
+    queue,
+    task: 1,
+    plan: {
+      before: 5,
+      routes: [{ source: { kind: "raw-copy", id: 2 }, to: address.queueId }],
+      rest: "not-allowed",
+    },
+  }),
+  "changeMessage, destination": encodeJobCommand({ action: "retry", destination: 2, ...change }),
 };
 
 /** Returns the cells of a table whose columns are separated by two or more spaces, without its heading. */

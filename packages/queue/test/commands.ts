@@ -33,6 +33,7 @@ import {
   type QueueAttributeChanges,
   type QueueAttributes,
   queueId,
+  type RedrivePlan,
   type RequestId,
   type SendMessage,
   sequence,
@@ -118,6 +119,7 @@ export type TestCommand = { readonly id?: TestRequest } & (
       readonly task: number;
       readonly destination?: number | undefined;
       readonly source?: number;
+      readonly plan?: RedrivePlan;
       readonly perSecond?: number | undefined;
     }
   | { readonly op: "cancelMove"; readonly queue: number; readonly task: number }
@@ -257,10 +259,10 @@ function encodeMove(
     encodeCancelMove(writer, common);
     return;
   }
-  const { destination, perSecond } = command;
+  const { destination, perSecond, plan } = command;
   const to = destination === undefined ? undefined : queueId(destination);
   const source = command.source === undefined ? undefined : queueId(command.source);
-  encodeStartMove(writer, { ...common, source, destination: to, perSecond });
+  encodeStartMove(writer, { ...common, source, destination: to, perSecond, plan });
 }
 
 /** Returns the default failure reason for a lease with this token. */

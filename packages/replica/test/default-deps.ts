@@ -23,6 +23,7 @@ import type { OpenReplicaOptions } from "../src/startup/open-replica.ts";
 export function routerDefaults() {
   return {
     links: { isBusy: false, isReceiving: () => false },
+    features: { hasReported: () => true, understands: () => true },
     stager: { take: () => false },
     reportedLeader: () => undefined,
     isMetadataCurrent: () => true,

@@ -10,7 +10,9 @@ import type {
   MessageView,
   PeekOrder,
   QueueId,
+  QueueSources,
   QueueStats,
+  RecordedSource,
   ResendOptions,
   Sequence,
   SequenceRange,
@@ -54,6 +56,20 @@ type MessageGroupQuery =
       readonly keys: readonly Uint8Array[];
     };
 
+/** The queries about recorded sources. If the leader runs release 2.0.0, their result is `unsupported`. */
+type SourceQuery =
+  /** Counts the messages of up to `RESULT_IDS_MAX` queues or partitions. */
+  | { readonly kind: "sources"; readonly queueIds: readonly QueueId[] }
+  /** Lists messages that `sources` has counted. A page may be empty although more messages follow. */
+  | ({
+      readonly kind: "peekSources";
+      /** The `nextSequence` of the counts. */
+      readonly before: number;
+      /** At most `SELECTED_SOURCES_MAX`. Undefined selects all. */
+      readonly sources: readonly RecordedSource[] | undefined;
+      readonly groupKey: Uint8Array | undefined;
+    } & PeekFields);
+
 /** The queries about the recent activity of queues. */
 type ActivityQuery =
   | ({ readonly kind: "follow" } & FollowQuery)
@@ -70,6 +86,7 @@ export type InspectQuery =
   /** Reads whole messages in sequence order, with everything that is needed to send them again. */
   | ({ readonly kind: "export" } & Pick<PeekFields, "queueId" | "after" | "limit">)
   | MessageGroupQuery
+  | SourceQuery
   /** Reads the counters and backlogs of topics. */
   | { readonly kind: "topics"; readonly selections: readonly TopicSelection[] }
   /** The leader replies with `applied`. Unlike `catchUp`, it fails without a leader. */
@@ -289,6 +306,10 @@ export type InspectResult =
       readonly isPaused: boolean;
     }
   | { readonly kind: "no-queue" }
+  /** The leader runs a release that does not know the query. */
+  | { readonly kind: "unsupported" }
+  /** A queue that does not exist is left out. */
+  | { readonly kind: "sources"; readonly queues: readonly QueueSources[] }
   | WorkResult
   | { readonly kind: "topics"; readonly reports: readonly TopicReport[] }
   | ({ readonly kind: "finished" } & FinishedPage)

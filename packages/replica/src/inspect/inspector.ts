@@ -111,7 +111,11 @@ export class Inspector {
       }
       case "peek":
       case "peekGroup":
+      case "peekSources":
         this.#peek(query, respond, reply);
+        return;
+      case "sources":
+        respond(this.#countSources(query));
         return;
       case "export":
         this.#export(query, respond, reply);
@@ -164,15 +168,19 @@ export class Inspector {
         respond({ kind: "results", messages: this.#findJobs(query) });
         return;
       case "history":
-      case "ownerHistory": {
-        const queue = query.kind === "history" ? query.queueId : "owners";
-        respond({
-          kind: "history",
-          ...this.#deps.samples.read(queue, this.#nowMs ?? monotonic(0)),
-        });
+      case "ownerHistory":
+        respond(this.#readHistory(query.kind === "history" ? query.queueId : "owners"));
         return;
-      }
     }
+  }
+
+  #readHistory(queue: QueueId | 0 | "owners"): InspectResult {
+    return { kind: "history", ...this.#deps.samples.read(queue, this.#nowMs ?? monotonic(0)) };
+  }
+
+  #countSources({ queueIds }: Extract<InspectQuery, { kind: "sources" }>): InspectResult {
+    const machine = this.#deps.machine();
+    return { kind: "sources", queues: queueIds.flatMap((id) => machine.sources(id) ?? []) };
   }
 
   #lookUpKey({ queueId, keyHash }: Extract<InspectQuery, { kind: "keyed" }>): InspectResult {
@@ -196,7 +204,7 @@ export class Inspector {
   }
 
   #peek(
-    query: Extract<InspectQuery, { kind: "peek" | "peekGroup" }>,
+    query: Extract<InspectQuery, { kind: "peek" | "peekGroup" | "peekSources" }>,
     respond: (result: InspectResult) => void,
     reply: Reply,
   ): void {
@@ -352,7 +360,7 @@ export class Inspector {
 function withoutBodyRef(message: MessageView): InspectedMessage["view"] {
   // A rest pattern is many times slower, which matters for exports.
   const { sequence, state, receiveCount, firstReceivedMs, untilMs } = message;
-  const { originQueue, originSequence, sourceQueue, failure, job } = message;
+  const { originQueue, originSequence, sourceQueue, recordedSource, failure, job } = message;
   return {
     sequence,
     state,
@@ -362,6 +370,7 @@ function withoutBodyRef(message: MessageView): InspectedMessage["view"] {
     originQueue,
     originSequence,
     sourceQueue,
+    recordedSource,
     failure,
     ...(job !== undefined && { job }),
   };

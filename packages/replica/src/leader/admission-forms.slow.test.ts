@@ -177,6 +177,8 @@ deliver, parent                 10       STORAGE_FULL     direct
 reportChildren                  10       admitted         direct
 clearReports                    10       admitted         direct
 completeBatch                   10       wrong-state      direct
+startMove, plan                 11       admitted         direct
+changeMessage, destination      11       admitted         direct
 `;
 
 const LEVELS = Array.from({ length: LEVEL_MAX }, (_, index) => index + 1);

@@ -4,7 +4,13 @@
  * that its tasks stay listed with their full counts.
  */
 import { decodeWith, encodeWith, equalBytes, list, struct, toHex, u16, u48 } from "@kqueuey/base";
-import { MOVE_TASKS_MAX, type MoveStatus, type MoveTaskView, type QueueId } from "@kqueuey/queue";
+import {
+  MOVE_TASKS_MAX,
+  type MoveStatus,
+  type MoveTaskView,
+  type QueueId,
+  sumLeft,
+} from "@kqueuey/queue";
 import { MOVE_TASKS } from "../wire/move-tasks.ts";
 
 /** The name of the attribute that holds the archive, which no API uses. */
@@ -83,6 +89,7 @@ function combine(one: MoveTaskView, other: MoveTaskView): MoveTaskView {
   return {
     ...(isFirst ? one : other),
     ...(skipped > 0 && { skipped }),
+    ...((one.left ?? other.left) && { left: sumLeft(one.left, other.left) }),
     moved: one.moved + other.moved,
     toMove: one.toMove + other.toMove,
     startedAtMs: Math.min(one.startedAtMs, other.startedAtMs),

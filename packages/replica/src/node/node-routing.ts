@@ -63,6 +63,7 @@ export function createNodeRouting(
     {
       id: config.id,
       links,
+      features: peers.features,
       stager,
       random: ports.random,
       replica: (group) => replicas.get(group),

@@ -20,6 +20,7 @@ import {
   type TracedRequest,
 } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
+import { FEATURES, PeerFeatures } from "../wire/features.ts";
 import { decodeFrame, type Frame } from "../wire/frame.ts";
 import { decodeReply, encodeReply } from "../wire/reply.ts";
 import { decodeRequest, encodeRequest } from "../wire/request.ts";
@@ -45,6 +46,7 @@ class Bench {
   readonly served: ServedCall[] = [];
   leader: NodeId | 0 = two;
   isOpen = true;
+  readonly features = new PeerFeatures(() => undefined);
 
   constructor() {
     this.router = new Router(
@@ -52,6 +54,7 @@ class Bench {
       {
         ...routerDefaults(),
         id: me,
+        features: this.features,
         random: new Prng(1),
         replica: () => (this.isOpen ? this.#replica() : undefined),
         send: (to, parts, urgency) => {
@@ -103,6 +106,22 @@ beforeEach(() => {
 });
 
 describe("a call", () => {
+  test.each([
+    { features: FEATURES, sent: ["request to 2"], replies: [] },
+    {
+      features: ["replay-polls", "named-fields", "level-10"],
+      sent: [],
+      replies: [{ kind: "inspected", result: { kind: "unsupported" } }],
+    },
+  ])("a count by source waits for the leader's features, and then sends $sent", (expected) => {
+    bench.call({ kind: "inspect", query: { kind: "sources", queueIds: [] } });
+    bench.run(100);
+    expect([bench.take(), bench.replies]).toEqual([[], []]);
+    bench.features.record(two, expected.features);
+    bench.run(200);
+    expect([bench.take(), bench.replies]).toEqual([expected.sent, expected.replies]);
+  });
+
   test("a waiting poll is visited only after a change of leader and at its deadline", () => {
     const scans = vi.spyOn(TransientMap.prototype, "values");
     bench.call(RECEIVE);

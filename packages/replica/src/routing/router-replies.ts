@@ -30,6 +30,9 @@ export const METADATA_BEHIND: EngineReply = failure(
   "no-quorum",
 );
 
+/** Answers a query that the leader does not know. */
+export const UNSUPPORTED: EngineReply = { kind: "inspected", result: { kind: "unsupported" } };
+
 /** Explains why a call to a stopped group fails. */
 export function whyStopped(group: GroupId): string {
   return `data group ${group}, which stores this queue, has stopped after an internal error and needs an operator: run kqueuey doctor`;

@@ -14,6 +14,7 @@ import { CUT_OFF } from "../health/isolation.ts";
 import { METADATA_GROUP } from "../layout/layout.ts";
 import type { PeerLinks } from "../links/peer-links.ts";
 import { undoGrantCommand } from "../receives/undo-grant.ts";
+import { featureFor, type PeerFeatures } from "../wire/features.ts";
 import { controlFrame, isReplyFrame } from "../wire/frame.ts";
 import { decodeReply } from "../wire/reply.ts";
 import { encodeRequest } from "../wire/request.ts";
@@ -30,6 +31,7 @@ import {
   isResult,
   isUndo,
   METADATA_BEHIND,
+  UNSUPPORTED,
   URGENT_BYTES_MAX,
   urgencyOf,
   whyStopped,
@@ -55,6 +57,7 @@ export interface RouterDeps extends ForwardedRequestsDeps {
   readonly id: NodeId;
   readonly random: Random;
   readonly links: Pick<PeerLinks, "isBusy" | "isReceiving">;
+  readonly features: Pick<PeerFeatures, "hasReported" | "understands">;
   /** Returns the leader that the nodes report for a data group. See group-table.ts. */
   reportedLeader(group: GroupId): { readonly node: NodeId; readonly term: Term } | undefined;
   /** Returns false if this node's copy of group 0 is too old to serve calls to data groups. See metadata-lag.ts. */
@@ -399,6 +402,12 @@ export class Router {
     }
     if (leader !== 0 && leader !== this.#deps.id) {
       const request = this.#withCurrentTimes(call);
+      const feature = request.kind === "inspect" ? featureFor(request.query) : undefined;
+      if (feature !== undefined && !this.#deps.features.understands(leader, feature)) {
+        if (this.#deps.features.hasReported(leader)) this.#complete(call, UNSUPPORTED);
+        else this.#retryLater(call);
+        return;
+      }
       const frame = controlFrame({
         kind: "request",
         serial: call.serial,

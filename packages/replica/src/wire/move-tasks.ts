@@ -6,6 +6,7 @@ import type { Codec } from "@kqueuey/base";
 import { copied, list, oneOf, raw, struct, u8, u32, u48, zeroAs } from "@kqueuey/base";
 import type { MoveTaskView } from "@kqueuey/queue";
 import {
+  LEFT_COUNTS,
   MOVE_FAILURES,
   MOVE_STATUSES,
   MOVE_TASKS_MAX,
@@ -15,8 +16,12 @@ import {
 
 /** This bit of the failure byte says that the number of skipped messages follows the task. It needs feature level 8. */
 const HAS_SKIPPED = 0x40;
+/** This bit says that the numbers of the other messages that the task has left come last. It needs feature level 11. */
+const HAS_LEFT = 0x20;
 
-const FIELDS = struct<Omit<MoveTaskView, "failure" | "skipped"> & { readonly failure: number }>({
+const FIELDS = struct<
+  Omit<MoveTaskView, "failure" | "skipped" | "left"> & { readonly failure: number }
+>({
   taskId: copied(raw(TASK_ID_BYTES)),
   status: oneOf(MOVE_STATUSES),
   failure: u8,
@@ -28,18 +33,20 @@ const FIELDS = struct<Omit<MoveTaskView, "failure" | "skipped"> & { readonly fai
 });
 
 const TASK: Codec<MoveTaskView> = {
-  write(writer, { skipped, ...task }) {
-    const failure = MOVE_FAILURES.indexOf(task.failure) | (skipped === undefined ? 0 : HAS_SKIPPED);
-    FIELDS.write(writer, { ...task, failure });
+  write(writer, { skipped, left, ...task }) {
+    const flags = (skipped === undefined ? 0 : HAS_SKIPPED) | (left === undefined ? 0 : HAS_LEFT);
+    FIELDS.write(writer, { ...task, failure: MOVE_FAILURES.indexOf(task.failure) | flags });
     if (skipped !== undefined) writer.u48(skipped);
+    if (left !== undefined) LEFT_COUNTS.write(writer, left);
   },
   read(reader) {
     const fields = FIELDS.read(reader);
     if (fields === undefined) return undefined;
-    const failure = MOVE_FAILURES[fields.failure & ~HAS_SKIPPED];
+    const failure = MOVE_FAILURES[fields.failure & ~(HAS_SKIPPED | HAS_LEFT)];
     if (failure === undefined) reader.fail();
-    const task = { ...fields, failure: failure ?? "none" };
-    return (fields.failure & HAS_SKIPPED) === 0 ? task : { skipped: reader.u48(), ...task };
+    const skipped = (fields.failure & HAS_SKIPPED) === 0 ? {} : { skipped: reader.u48() };
+    const left = (fields.failure & HAS_LEFT) === 0 ? undefined : LEFT_COUNTS.read(reader);
+    return { ...skipped, ...(left && { left }), ...fields, failure: failure ?? "none" };
   },
 };
 

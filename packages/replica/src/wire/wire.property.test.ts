@@ -59,6 +59,21 @@ const requests: EngineRequest[] = [
       bodyBytes: 1_024,
     },
   },
+  { kind: "inspect", query: { kind: "sources", queueIds: [queueId(7), queueId(8)] } },
+  {
+    kind: "inspect",
+    query: {
+      kind: "peekSources",
+      queueId: queueId(7),
+      before: 9,
+      sources: [{ kind: "enveloped-copy", id: 3 }],
+      groupKey: undefined,
+      order: "all",
+      after: 1,
+      limit: 2,
+      bodyBytes: 3,
+    },
+  },
   {
     kind: "inspect",
     query: { kind: "explain", queueId: queueId(7), id: new Uint8Array(16).fill(5) },

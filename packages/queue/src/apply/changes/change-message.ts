@@ -23,6 +23,7 @@ import { restartRetention } from "../messages/retention.ts";
 import { hasSlotConflict, orderOf } from "../messages/slot-precedence.ts";
 import { detach, putDue } from "../messages/state-transitions.ts";
 import { canTakeFrom, moveAsNew } from "../moves/move.ts";
+import { markDestination } from "../outbox/moved-jobs.ts";
 import { putOutbox } from "../outbox/outbox.ts";
 import { restartRetryWindow } from "../partitions/sealed.ts";
 import { awaitsDelayChange, exemptFromDelayChanges } from "../queues/fifo-delay.ts";
@@ -76,7 +77,7 @@ function change(core: Core, queue: QueueState, wanted: MessageChange): JobResult
     case "reschedule":
       return reschedule(core, found, wanted);
     case "retry":
-      return retry(core, found);
+      return retry(core, found, wanted.destination);
   }
 }
 
@@ -119,10 +120,13 @@ function reschedule(
 }
 
 /** Returns a dead letter to its source. Unlike a move task, it may exceed the source's maximum length. */
-function retry(core: Core, message: Located): JobResult {
+function retry(core: Core, message: Located, destination: number | undefined): JobResult {
   const { page, position } = message;
-  const source = page.sourceQueue(position);
+  const source = destination ?? page.sourceQueue(position);
   if (source === 0) return "not-dead-letter";
+  // A message that was sent to this queue may still be waiting for its children or for its slot.
+  const isHeld = waitingProgress(page, position) !== undefined || isSuccessor(page, position);
+  if (isHeld && page.sourceQueue(position) === 0) return "not-dead-letter";
   const here = core.queues.get(source);
   const target = here?.sealedAtMs === undefined ? here : undefined;
   if (
@@ -131,10 +135,12 @@ function retry(core: Core, message: Located): JobResult {
       : !canTakeFrom(target, page.queue)
   )
     return "source-gone";
-  const arrival = { job: page.job(position), order: orderOf(message) };
+  const changesQueue = source !== page.sourceQueue(position);
+  const arrival = { job: page.job(position), order: orderOf(message), changesQueue };
   if (target !== undefined && hasSlotConflict(core, target, arrival)) return "slot-conflict";
   core.touch(page);
   detach(core, page, position);
+  if (destination !== undefined) markDestination(core, message, changesQueue);
   if (target === undefined) putOutbox(core, message, source, "retry");
   else moveAsNew(core, message, target);
   return "retried";

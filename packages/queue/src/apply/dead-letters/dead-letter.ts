@@ -19,6 +19,7 @@ import type { Core } from "../../state/core.ts";
 import { STEP } from "../../state/core.ts";
 import { notificationOf, setNotification } from "../../state/pages/notifications.ts";
 import type { Origin } from "../../state/pages/origin.ts";
+import { tallySource } from "../../state/pages/source-tally.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import { successorOf } from "../../state/slots/slot-order.ts";
 import { ExpiryRecord } from "../../state/statistics/expiry-record.ts";
@@ -235,6 +236,7 @@ export function appendMovedMessage(
     queue.fifo === undefined && origin.enqueuedSecond <= second && !isManagedQueue(queue.name);
   page.setOrigin(position, keepsAge ? origin : { ...origin, enqueuedSecond: second });
   setNotification(page, position, origin.notification);
+  tallySource(page, position, 1);
   trackEnqueueSecond(core, queue, page.enqueuedSecond(position));
   if (queue.fifo !== undefined)
     joinGroup(core.pool, page, position, origin.groupKey ?? NO_GROUP_KEY);

@@ -28,10 +28,11 @@ import {
   STATE,
   STATE_MASK,
 } from "../../state/pages/page-layout.ts";
+import { tallySource } from "../../state/pages/source-tally.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import type { Call } from "../call.ts";
 
-/** The flags on which a range depends. An origin, which every copy from a topic has, affects no step of a range. */
+/** The flags on which a range depends. An origin, which every copy from a topic has, does not end a range. */
 const RANGE_FLAGS = 0xff & ~FLAG_ORIGIN;
 /** Those flags of a leased message without a failure reason. */
 const PLAIN_LEASE = STATE.leased | FLAG_LEASE;
@@ -175,6 +176,8 @@ export function deleteRange(
   }
   const count = position - first - 1;
   if (count === 0) return 0;
+  if (queue.sources !== undefined)
+    for (let each = first + 1; each < position; each++) tallySource(page, each, -1);
   releaseBodies(core, page, first + 1, position);
   core.deadlines.removeRange(page, first, count);
   page.live -= count;

@@ -21,6 +21,7 @@ import {
   PAGE_SECONDS_MAX,
   STATE,
 } from "../../state/pages/page-layout.ts";
+import { tallySource } from "../../state/pages/source-tally.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import { takeSequence } from "../../state/queue.ts";
 import { afterLeaseEnded, parkEarly } from "../limits/parking.ts";
@@ -208,6 +209,7 @@ export function removeMessage(core: Core, page: QueuePage, position: number): vo
   else if (isOfTenant(page, position)) queue.fair?.tenants.release(page.group(position));
   page.setState(position, STATE.dead);
   if (queue.countsInTable.size > 0) queue.countsInTable.delete(page.firstSequence + position);
+  if (queue.sources !== undefined) tallySource(page, position, -1);
   queue.failures.delete(page.firstSequence + position);
   queue.bodyBytes -= sizeOfClass(page.sizeClass(position));
   page.live -= 1;

@@ -9,6 +9,7 @@
  */
 
 import { readSubscribedQueues } from "../../format/commands/subscribed-queues.ts";
+import { REDRIVE_PLAN } from "../../format/dead-letters/redrive-plan.ts";
 import { TASK_ID_BYTES } from "../../format/ids.ts";
 import {
   FIFO_GROUPS_MAX,
@@ -32,6 +33,7 @@ import {
   type MoveTasks,
   nextStepOf,
 } from "../../state/moves/move-tasks.ts";
+import { Redrive } from "../../state/moves/redrive.ts";
 import type { ReadyHeads } from "../../state/order/ready-heads.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
 import { referenceTo } from "../../state/pages/page-pool.ts";
@@ -47,6 +49,12 @@ import { refreshReadyHeads } from "../order/fifo.ts";
 import { markDestination } from "../outbox/moved-jobs.ts";
 import { putOutbox, returnWaitingMoves } from "../outbox/outbox.ts";
 import { takeRoom } from "./destination-room.ts";
+import {
+  countLeft,
+  countPlanned,
+  giveUpDestination,
+  plannedDestination,
+} from "./planned-redrive.ts";
 import { nextReturned, skipMessage } from "./skipped-messages.ts";
 import { countSelected, nextSelected, type StepBudget, sourceOf } from "./source-filter.ts";
 
@@ -61,6 +69,7 @@ export function applyStartMove(core: Core, call: Call): void {
   const selected = call.hasMore ? call.u48() : 0;
   const filter = selected === 0 ? undefined : { source: selected, counted: 0, next: 0 };
   const subscribedQueues = call.hasMore ? readSubscribedQueues(call) : undefined;
+  const plan = call.hasMore ? REDRIVE_PLAN.read(call.reader()) : undefined;
   if ((filter ?? subscribedQueues) !== undefined) raiseLevelFor(core, "movesSelectSources");
   const known = core.moves.of(source.id);
   // A task with this id exists if the command is a retry that arrived after its request id was forgotten.
@@ -77,13 +86,15 @@ export function applyStartMove(core: Core, call: Call): void {
     reject(core, call, "limit-reached");
     return;
   }
+  const horizon = Math.min(source.nextSequence, plan?.before ?? source.nextSequence);
+  const redrive = plan && new Redrive(plan);
   const task: MoveTask = {
     id,
     destination,
     perSecond,
     shares,
-    horizon: source.nextSequence,
-    toMove: source.available,
+    horizon,
+    toMove: redrive === undefined ? source.available : countPlanned(source, redrive, horizon),
     startedAt: core.now,
     startedWall: core.wall,
     moved: 0,
@@ -95,6 +106,7 @@ export function applyStartMove(core: Core, call: Call): void {
     awaited: 0,
     filter,
     subscribedQueues,
+    redrive,
   };
   if (filter !== undefined) countSelected(source, task, filter, { left: HOUSEKEEPING_STEPS_MAX });
   core.moves.start(source.id, task);
@@ -182,8 +194,9 @@ function stepTask(
     const next = nextMessage(source, task, cursor, budget);
     const { left } = budget;
     if (next === undefined) {
-      endOnceArrived(core, { tasks, task, source }, "none");
-      return left;
+      if (hasMovesInTransit(core, source) || countLeft(source, task, budget))
+        endOnceArrived(core, { tasks, task, source }, "none");
+      return budget.left;
     }
     if (next === "out-of-steps" || left === 0 || task.credit < CREDIT_PER_MESSAGE) return left;
     if (
@@ -196,7 +209,7 @@ function stepTask(
     }
     if (!takeRoom(core, task, destinationOf(task, next))) return left;
     const failure = moveOne(core, task, next);
-    if (failure !== undefined) {
+    if (failure !== undefined && !giveUpDestination(core, task, destinationOf(task, next))) {
       endOnceArrived(core, { tasks, task, source }, failure);
       return left;
     }
@@ -210,9 +223,10 @@ function nextMessage(
   cursor: Cursor,
   budget: StepBudget,
 ): ReturnType<typeof nextSelected> {
-  const { skips, filter } = task;
+  const { skips } = task;
+  const filter = task.filter ?? task.redrive;
   if (skips !== undefined) {
-    const returned = nextReturned(source, skips);
+    const returned = nextReturned(source, task, skips);
     if (returned !== undefined) return returned;
     cursor.from = Math.max(cursor.from, skips.end);
     if (filter !== undefined) filter.next = Math.max(filter.next, skips.end);
@@ -228,9 +242,12 @@ function endOnceArrived(
   { tasks, task, source }: { tasks: MoveTasks; task: MoveTask; source: QueueState },
   failure: MoveFailure,
 ): void {
-  const isInTransit = source.outboxMoves > 0 || core.transfers.hasShippedMoves(source.id);
-  if (isInTransit) waitOneStep(task);
+  if (hasMovesInTransit(core, source)) waitOneStep(task);
   else endTask(core, tasks, failure === "none" ? "completed" : "failed", failure);
+}
+
+function hasMovesInTransit(core: Core, source: QueueState): boolean {
+  return source.outboxMoves > 0 || core.transfers.hasShippedMoves(source.id);
 }
 
 /** Postpones the next step by `MOVE_STEP_MS`. With credit for a message, the task would be due in every entry. */
@@ -254,11 +271,12 @@ export function countSkippedMove(core: Core, item: ShippedItem): void {
   skipMessage(found.task, item.sequence);
 }
 
-/** Fails the task of a message whose destination in another Raft group has refused it. */
+/** Fails the task of a message that its destination in another Raft group has refused, unless the task can go on. */
 export function failRefusedMove(core: Core, item: ShippedItem): void {
   const found = taskOf(core, item);
   if (found?.task.status !== "running") return;
   core.moves.touch(found.tasks);
+  if (giveUpDestination(core, found.task, item.target)) return;
   endTask(core, found.tasks, "failed", "queue-gone");
 }
 
@@ -353,6 +371,7 @@ function isGroupHead(queue: QueueState, page: QueuePage, position: number): bool
 }
 
 function destinationOf(task: MoveTask, { page, position }: Found): number {
+  if (task.redrive !== undefined) return plannedDestination(task.redrive, { page, position });
   return task.destination === 0 ? sourceOf(task, page, position) : task.destination;
 }
 

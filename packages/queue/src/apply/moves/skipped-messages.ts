@@ -9,7 +9,7 @@ import { type Located, locate } from "../../state/message-location.ts";
 import type { MoveTask, Skips } from "../../state/moves/move-tasks.ts";
 import { isReady } from "../../state/pages/page-layout.ts";
 import type { QueueState } from "../../state/queue.ts";
-import { sourceOf } from "./source-filter.ts";
+import { selects } from "./source-filter.ts";
 
 /** Counts a message that stays in its source. The caller must have touched the task. */
 export function skipMessage(task: MoveTask, sequence: number): void {
@@ -24,17 +24,23 @@ export function skipMessage(task: MoveTask, sequence: number): void {
 export function rememberReturned(task: MoveTask, { page, position }: Located): void {
   const sequence = page.firstSequence + position;
   if (page.queue.fifo !== undefined || sequence >= task.horizon) return;
-  if (task.filter !== undefined && sourceOf(task, page, position) !== task.filter.source) return;
+  if (!selects(task, page, position)) return;
   const { returned } = skipsOf(task);
   const before = returned.findLastIndex((each) => each <= sequence);
   if (returned[before] !== sequence) returned.splice(before + 1, 0, sequence);
 }
 
 /** Returns the oldest ready message that has returned and precedes a skipped one. The task's scan finds the others. */
-export function nextReturned(queue: QueueState, { returned, end }: Skips): Located | undefined {
+export function nextReturned(
+  queue: QueueState,
+  task: MoveTask,
+  { returned, end }: Skips,
+): Located | undefined {
   for (let sequence = returned[0]; sequence !== undefined; sequence = returned[0]) {
     const message = locate(queue, sequence);
-    if (message !== undefined && isReady(message.page.state(message.position)))
+    const isWaiting = message !== undefined && isReady(message.page.state(message.position));
+    // The message's destination may have been given up since it was listed.
+    if (isWaiting && selects(task, message.page, message.position))
       return sequence < end ? message : undefined;
     returned.shift();
   }

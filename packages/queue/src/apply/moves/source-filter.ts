@@ -1,13 +1,15 @@
 /**
- * Selects the dead letters of one queue for a move task, in a dead-letter queue that several queues share. The task
- * passes over the queue twice: first to count its messages, and then to move them. Every stored message that it
- * passes costs one step of the entry, so both cursors are replicated.
+ * Selects the messages of a move task by their source, in a dead-letter queue that several queues share. A task with a
+ * filter passes over the queue twice: first to count its messages, and then to move them. A task with a plan counts
+ * afterwards (see planned-redrive.ts). Every stored message that a task passes costs one step of the entry, so both
+ * cursors are replicated.
  */
 
 import type { Located } from "../../state/message-location.ts";
 import type { MoveTask, SourceFilter } from "../../state/moves/move-tasks.ts";
 import { notificationRow } from "../../state/pages/notifications.ts";
 import { isReady, STATE } from "../../state/pages/page-layout.ts";
+import { sourceKeyOf } from "../../state/pages/source-tally.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 
 /** The steps that a scan may still use. */
@@ -24,6 +26,14 @@ export function sourceOf(
   const source = page.sourceQueue(position);
   if (source !== 0) return source;
   return subscribedQueues?.get(notificationRow(page, position)?.subscription ?? 0) ?? 0;
+}
+
+/** Whether the task moves the messages that have the source of this one. */
+export function selects(task: MoveTask, page: QueuePage, position: number): boolean {
+  const { filter, redrive } = task;
+  if (redrive !== undefined)
+    return typeof redrive.routeOf(sourceKeyOf(page, position)) === "number";
+  return filter === undefined || sourceOf(task, page, position) === filter.source;
 }
 
 /** Continues to take the messages of other sources out of the task's `toMove`. */
@@ -52,25 +62,25 @@ export function countSelected(
 export function nextSelected(
   queue: QueueState,
   task: MoveTask,
-  filter: SourceFilter,
+  cursor: Pick<SourceFilter, "next">,
   budget: StepBudget,
 ): Located | "blocked" | "out-of-steps" | undefined {
-  countSelected(queue, task, filter, budget);
-  filter.next = scan(queue, { from: filter.next, end: task.horizon }, budget, (page, position) => {
-    if (sourceOf(task, page, position) !== filter.source) return false;
+  if (task.filter !== undefined) countSelected(queue, task, task.filter, budget);
+  cursor.next = scan(queue, { from: cursor.next, end: task.horizon }, budget, (page, position) => {
+    if (!selects(task, page, position)) return false;
     return queue.fifo === undefined
       ? isReady(page.state(position))
       : page.state(position) !== STATE.outbox;
   });
-  const page = filter.next < task.horizon ? queue.find(filter.next) : undefined;
+  const page = cursor.next < task.horizon ? queue.find(cursor.next) : undefined;
   if (page === undefined) return undefined;
   if (budget.left === 0) return "out-of-steps";
-  const position = filter.next - page.firstSequence;
+  const position = cursor.next - page.firstSequence;
   return isReady(page.state(position)) ? { page, position } : "blocked";
 }
 
 /** Returns the sequence number of the stored message at which the scan stops or runs out of steps, or else `end`. */
-function scan(
+export function scan(
   { pages }: QueueState,
   { from, end }: { readonly from: number; readonly end: number },
   budget: StepBudget,

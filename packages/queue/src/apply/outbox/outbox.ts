@@ -11,6 +11,7 @@ import { isShipped, movesIn, positionIn, purposeOf } from "../../state/outbox-me
 import { setInterruptions } from "../../state/pages/interruptions.ts";
 import { setMarks } from "../../state/pages/lease-marks.ts";
 import { FLAG_LEASE, STATE } from "../../state/pages/page-layout.ts";
+import { tallySource } from "../../state/pages/source-tally.ts";
 import type { QueueState } from "../../state/queue.ts";
 import { countFlow } from "../../state/statistics/flow-tally.ts";
 import { OutboxLane } from "../../state/transfers/outbox-lane.ts";
@@ -39,6 +40,7 @@ export function putOutbox(
   releaseJob(core, page, position);
   if (job !== undefined) attachJob(core, page, position, job);
   if (queue.fifo !== undefined) unlink(core, page, position);
+  if (purpose !== "move") tallySource(page, position, -1);
   page.setVisibleAt(position, core.now);
   countFlow(core.flowTallies, queue, target, sizeOfClass(page.sizeClass(position)));
   enterLane(core, { page, position }, target, PURPOSES.indexOf(purpose) * 2);
@@ -148,6 +150,7 @@ function leaveOutbox(core: Core, message: Located): void {
   lane.remove(sequence);
   queue.outbox -= 1;
   if (lane.moves?.delete(sequence) === true) queue.outboxMoves -= 1;
+  else tallySource(page, position, 1);
   if (lane.length === 0) closeLane(core, queue, lane);
 }
 
@@ -157,7 +160,7 @@ function rewindTask(core: Core, message: Located): void {
   const tasks = core.moves.of(page.queue.id);
   const task = tasks?.running;
   if (tasks === undefined || task === undefined) return;
-  const { filter } = task;
+  const filter = task.filter ?? task.redrive;
   const isListed = core.rules.importsMessages && purposeOf(message) === "move";
   if (isListed || filter !== undefined) core.moves.touch(tasks);
   if (isListed) rememberReturned(task, message);

@@ -18,6 +18,7 @@ import { DELIVERY } from "../../format/transfers/transfer-commands.ts";
 import type { Core } from "../../state/core.ts";
 import type { Located } from "../../state/message-location.ts";
 import { setNotification } from "../../state/pages/notifications.ts";
+import { tallySource } from "../../state/pages/source-tally.ts";
 import type { QueueState } from "../../state/queue.ts";
 import { recordCopy } from "../../state/statistics/fates.ts";
 import { NO_GROUP_KEY } from "../dead-letters/dead-letter.ts";
@@ -108,6 +109,7 @@ function store(core: Core, queue: QueueState, row: CopyRow, published: Measured)
   if (hasEnvelope) setNotification(page, position, row);
   else if (subscription !== 0)
     setNotification(page, position, { subscription, distance: NO_ENVELOPE });
+  tallySource(page, position, 1);
   if (row.failure !== "") storeFailure(core, page, position, row.failure);
   if (queue.fifo !== undefined) joinGroup(core.pool, page, position, groupKey ?? NO_GROUP_KEY);
   else if (groupKey !== undefined) joinTenant(core, page, position, groupKey);

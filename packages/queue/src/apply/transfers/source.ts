@@ -104,7 +104,18 @@ export function applySettleShipment(core: Core, call: Call): void {
   }
   copies.finish();
   if (core.rules.movesWaitForRoom) pauseRefusedTasks(core, stream.items, results);
+  returnGivenUpMoves(core, stream.items);
   finish(call, true);
+}
+
+/** A redrive that has given up a destination takes its waiting messages back, so that none overtakes a refused one. */
+function returnGivenUpMoves(core: Core, items: readonly ShippedItem[]): void {
+  for (const { source, running } of core.moves.running) {
+    const refused = running?.redrive?.refused;
+    if (refused === undefined || refused.size === 0) continue;
+    if (items.some(({ queue, target }) => queue === source && refused.has(target)))
+      returnWaitingMoves(core, must(core.queues.get(source), "a queue for a running task"));
+  }
 }
 
 /** A move task that has found a destination full takes its waiting messages back, and asks for room again. */

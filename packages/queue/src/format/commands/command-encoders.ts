@@ -5,6 +5,7 @@
 
 import type { ByteWriter, Crc32 } from "@kqueuey/base";
 import { assert } from "@kqueuey/base";
+import { REDRIVE_PLAN } from "../dead-letters/redrive-plan.ts";
 import { durationWord } from "../duration.ts";
 import type { QueueId } from "../ids.ts";
 import { TASK_ID_BYTES } from "../ids.ts";
@@ -360,10 +361,11 @@ export function encodeStartMove(writer: ByteWriter, command: StartMoveCommand): 
   writer.raw(command.taskId);
   writer.u48(command.destination ?? 0);
   writer.u32(command.perSecond ?? 0);
-  const { shares, source, subscribedQueues } = command;
-  if ((shares ?? source ?? subscribedQueues) !== undefined) writer.u16(shares ?? 1);
-  if ((source ?? subscribedQueues) !== undefined) writer.u48(source ?? 0);
-  if (subscribedQueues !== undefined) writeSubscribedQueues(writer, subscribedQueues);
+  const { shares, source, subscribedQueues, plan } = command;
+  if ((shares ?? source ?? subscribedQueues ?? plan) !== undefined) writer.u16(shares ?? 1);
+  if ((source ?? subscribedQueues ?? plan) !== undefined) writer.u48(source ?? 0);
+  if ((subscribedQueues ?? plan) !== undefined) writeSubscribedQueues(writer, subscribedQueues);
+  if (plan !== undefined) REDRIVE_PLAN.write(writer, plan);
   end(writer, start);
 }
 

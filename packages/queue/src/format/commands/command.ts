@@ -10,6 +10,7 @@
  */
 
 import type { GroupId, WallTimeMs } from "@kqueuey/base";
+import type { RedrivePlan } from "../dead-letters/redrive-plan.ts";
 import type { FencingToken, QueueId, Sequence } from "../ids.ts";
 import { KEY_BYTES } from "../keys.ts";
 import type { BodyRecord } from "../messages/body-record.ts";
@@ -344,6 +345,11 @@ export interface StartMoveCommand extends QueueCommand {
   readonly source?: QueueId | undefined;
   /** The queues that count as the sources of the dead letters of subscriptions. It is not empty, and needs level 6. */
   readonly subscribedQueues?: SubscribedQueues | undefined;
+  /**
+   * Takes the place of `source` and `subscribedQueues`, and needs level 11. If `destination` is set too, the routes
+   * must name no other queue, and the task fails if that one refuses a message.
+   */
+  readonly plan?: RedrivePlan | undefined;
 }
 
 /** Cancels a running move task. Messages that were already moved stay in their destination. */

@@ -170,6 +170,8 @@ export interface MessageChange {
   readonly includesRunning?: true | undefined;
   /** For "reschedule", also releases a parent that still waits for its children. */
   readonly acceptsIncomplete?: true | undefined;
+  /** For "retry", the queue to which the message goes, whatever source it records. It needs feature level 11. */
+  readonly destination?: number | undefined;
 }
 
 /** The flag for `retainsFromDue` in the action byte. */
@@ -178,6 +180,8 @@ const RETAINS_FROM_DUE = 128;
 const INCLUDES_RUNNING = 64;
 /** The flag for `acceptsIncomplete` in the action byte. */
 const ACCEPTS_INCOMPLETE = 32;
+/** The flag in the action byte that says that the command ends with a `destination`. */
+const HAS_DESTINATION = 16;
 
 /** How a `changeMessage` names its message. The order must not change, because the index is persisted. */
 const SELECTORS = ["sequence", "slot", "origin"] as const;
@@ -397,7 +401,8 @@ export function encodeChangeMessage(
     MESSAGE_ACTIONS.indexOf(command.action) +
       (retainsFromDue ? RETAINS_FROM_DUE : 0) +
       (command.includesRunning ? INCLUDES_RUNNING : 0) +
-      (command.acceptsIncomplete ? ACCEPTS_INCOMPLETE : 0),
+      (command.acceptsIncomplete ? ACCEPTS_INCOMPLETE : 0) +
+      (command.destination === undefined ? 0 : HAS_DESTINATION),
   );
   if (retainsFromDue) writer.u48(delayMs);
   else writer.u32(delayMs);
@@ -412,13 +417,14 @@ export function encodeChangeMessage(
       writer.u48(origin.sequence);
     }
   }
+  if (command.destination !== undefined) writer.u48(command.destination);
   end(writer, start);
 }
 
 /** Reads the fields of a `changeMessage`. */
 export function readChangeMessage(reader: ByteReader): MessageChange {
   const byte = reader.u8();
-  const action = MESSAGE_ACTIONS[byte % ACCEPTS_INCOMPLETE];
+  const action = MESSAGE_ACTIONS[byte % HAS_DESTINATION];
   const includesRunning = (byte & INCLUDES_RUNNING) !== 0 || undefined;
   if (includesRunning && (action === "reschedule" || action === "retry")) reader.fail();
   const acceptsIncomplete = (byte & ACCEPTS_INCOMPLETE) !== 0 || undefined;
@@ -430,8 +436,10 @@ export function readChangeMessage(reader: ByteReader): MessageChange {
   const message = selector === "slot" ? decodeSlotName(reader) : reader.u48();
   const origin =
     selector === "origin" ? { queue: reader.u48(), sequence: reader.u48() } : undefined;
+  const destination = (byte & HAS_DESTINATION) === 0 ? undefined : reader.u48();
+  if (destination !== undefined && (action !== "retry" || destination === 0)) reader.fail();
   const flags = { retainsFromDue, includesRunning, acceptsIncomplete };
-  return { action: action ?? "cancel", delayMs, message, origin, ...flags };
+  return { action: action ?? "cancel", delayMs, message, origin, destination, ...flags };
 }
 
 function readLeases<Item>(reader: ByteReader, read: (isFlagged: true | undefined) => Item): Item[] {

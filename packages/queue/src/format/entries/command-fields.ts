@@ -17,6 +17,7 @@ import {
 } from "../commands/command.ts";
 import { readLeaseFlags } from "../commands/lease-flags.ts";
 import { decodeSubscribedQueues } from "../commands/subscribed-queues.ts";
+import { REDRIVE_PLAN } from "../dead-letters/redrive-plan.ts";
 import { durationMs } from "../duration.ts";
 import { TASK_ID_BYTES } from "../ids.ts";
 import { KEY_BYTES } from "../keys.ts";
@@ -193,8 +194,13 @@ export function walkStartMove(reader: ByteReader): number {
   if (reader.u32() > MOVE_RATE_MAX) reader.fail();
   const shares = reader.remaining > 0 ? reader.u16() : 2;
   const hasSource = reader.remaining > 0;
-  if (hasSource && reader.u48() === 0 && reader.remaining === 0) reader.fail();
-  if (reader.remaining > 0 && decodeSubscribedQueues(reader) === undefined) reader.fail();
+  const source = hasSource ? reader.u48() : undefined;
+  if (source === 0 && reader.remaining === 0) reader.fail();
+  if (reader.remaining > 0 && decodeSubscribedQueues(reader) === undefined) {
+    // Only a plan may follow an empty list, and it takes the place of the source.
+    if (source !== 0) reader.fail();
+    REDRIVE_PLAN.read(reader);
+  }
   if (shares < (hasSource ? 1 : 2) || shares > MOVE_SHARES_MAX) reader.fail();
   return 1;
 }

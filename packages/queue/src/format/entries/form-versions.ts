@@ -115,9 +115,9 @@ export function partitionVersion(command: Uint8Array, fields: number): number {
  * accepts incomplete work.
  */
 export function changeMessageVersion(command: Uint8Array, fields: number): number {
-  const { origin, retainsFromDue, includesRunning, acceptsIncomplete } = readChangeMessage(
-    new ByteReader(command, fields),
-  );
+  const change = readChangeMessage(new ByteReader(command, fields));
+  const { origin, retainsFromDue, includesRunning, acceptsIncomplete } = change;
+  if (change.destination !== undefined) return 12;
   if (acceptsIncomplete) return 11;
   return origin !== undefined || retainsFromDue || includesRunning ? 7 : 6;
 }
@@ -187,8 +187,13 @@ export function purgeVersion(command: Uint8Array, fields: number): number {
   return command.length > fields ? 2 : 1;
 }
 
-/** A `startMove` needs version 5 if several partitions share its rate, or 7 if it has a source or subscriptions. */
+/**
+ * A `startMove` needs version 5 if several partitions share its rate, 7 if it has a source or subscriptions, and 12 if
+ * it has a plan, which follows an empty list of subscriptions.
+ */
 export function startMoveVersion(command: Uint8Array, fields: number): number {
+  const list = fields + START_MOVE_BYTES + 2 + 6;
+  if (command[list] === 0 && command[list + 1] === 0) return 12;
   if (command.length > fields + START_MOVE_BYTES + 2) return 7;
   return command.length > fields + START_MOVE_BYTES ? 5 : 2;
 }

@@ -4,12 +4,13 @@
  * with the queue.
  */
 
-import type { ByteReader, ByteWriter } from "@kqueuey/base";
+import { type ByteReader, type ByteWriter, custom, optional } from "@kqueuey/base";
 import {
   decodeSubscribedQueues,
   type SubscribedQueues,
   writeSubscribedQueues,
 } from "../../format/commands/subscribed-queues.ts";
+import { LEFT_COUNTS, type LeftCounts } from "../../format/dead-letters/redrive-plan.ts";
 import { ID_END, TASK_ID_BYTES } from "../../format/ids.ts";
 import {
   CLUSTER_TIME_END,
@@ -21,6 +22,7 @@ import {
   MOVE_TASKS_MAX,
 } from "../../format/limits.ts";
 import { TrackedUnit, UNIT_KIND, type UnitTracker, unitKey } from "../units/units.ts";
+import { Redrive } from "./redrive.ts";
 
 const MOVES_UNIT_VERSION = 1;
 /** The unit version in which each task ends with its number of shares. */
@@ -33,6 +35,10 @@ const FILTER_UNIT_VERSION = 4;
 const SUBSCRIPTIONS_UNIT_VERSION = 5;
 /** The unit version in which each task also has its skips. It needs feature level 8. */
 const SKIPS_UNIT_VERSION = 6;
+/** The unit version in which each task also has its plan and what it has left. It needs feature level 11. */
+const PLAN_UNIT_VERSION = 7;
+const REDRIVE = optional(custom<Redrive>((writer, each) => each.encode(writer), Redrive.decode));
+const LEFT = optional(LEFT_COUNTS);
 /** The number of destinations whose room a task remembers. It asks again about one that it has forgotten. */
 export const ROOMS_MAX = 1_024;
 /**
@@ -87,13 +93,20 @@ export interface MoveTask {
   readonly perSecond: number;
   /** The number of partitions that share the rate equally, or 1. */
   readonly shares: number;
-  /** The task moves only messages with lower sequence numbers, which are those that existed when it started. */
+  /** The task moves only messages with lower sequence numbers, which existed at its start or when it was planned. */
   readonly horizon: number;
-  /** The number of messages that were available when the task started, less those that `filter` has ruled out. */
+  /**
+   * The number of messages that were available when the task started, less those that `filter` has ruled out. With a
+   * plan, it is the number of messages that had a destination.
+   */
   toMove: number;
   readonly filter?: SourceFilter | undefined;
   /** Where the dead letters of subscriptions return to. It is dropped when the task ends. */
   subscribedQueues?: SubscribedQueues | undefined;
+  /** Set if the task has a plan. It is dropped when the task ends. */
+  redrive?: Redrive | undefined;
+  /** What a task with a plan leaves, from the first such message. The reason `busy` includes the skipped messages. */
+  left?: LeftCounts | undefined;
   /** In cluster time. */
   readonly startedAt: number;
   /** In wall-clock ms. */
@@ -137,6 +150,8 @@ export class MoveTasks extends TrackedUnit {
 
   /** The oldest unit version that can hold the tasks. */
   get unitVersion(): number {
+    if (this.tasks.some((task) => (task.redrive ?? task.left) !== undefined))
+      return PLAN_UNIT_VERSION;
     if (this.tasks.some(({ skips }) => skips !== undefined)) return SKIPS_UNIT_VERSION;
     if (this.tasks.some((task) => task.subscribedQueues !== undefined))
       return SUBSCRIPTIONS_UNIT_VERSION;
@@ -169,6 +184,10 @@ export class MoveTasks extends TrackedUnit {
       if (version >= SUBSCRIPTIONS_UNIT_VERSION)
         writeSubscribedQueues(writer, task.subscribedQueues);
       if (version >= SKIPS_UNIT_VERSION) encodeSkips(writer, task.skips);
+      if (version >= PLAN_UNIT_VERSION) {
+        REDRIVE.write(writer, task.redrive);
+        LEFT.write(writer, task.left);
+      }
     }
   }
 }
@@ -261,6 +280,8 @@ function decodeTask(reader: ByteReader, version: number): MoveTask | undefined {
   const subscribedQueues =
     version >= SUBSCRIPTIONS_UNIT_VERSION ? decodeSubscribedQueues(reader) : undefined;
   const skips = version >= SKIPS_UNIT_VERSION ? decodeSkips(reader) : undefined;
+  const redrive = version >= PLAN_UNIT_VERSION ? REDRIVE.read(reader) : undefined;
+  const left = version >= PLAN_UNIT_VERSION ? LEFT.read(reader) : undefined;
   if (!reader.ok || status === undefined || failure === undefined) return undefined;
   const settings = { id, destination, perSecond, shares, horizon, toMove, startedAt, startedWall };
   const task = { ...settings, moved, status, failure, steppedAt, credit, awaited, rooms, filter };
@@ -273,7 +294,7 @@ function decodeTask(reader: ByteReader, version: number): MoveTask | undefined {
     steppedAt < CLUSTER_TIME_END &&
     credit <= creditMax(task) &&
     (status === "failed") === (failure !== "none");
-  return isValid ? { subscribedQueues, skips, ...task } : undefined;
+  return isValid ? { subscribedQueues, skips, redrive, left, ...task } : undefined;
 }
 
 /** The move tasks of all queues. */
@@ -329,6 +350,7 @@ export class MoveTaskTable {
     task.rooms.clear();
     if (task.skips !== undefined) task.skips.returned = [];
     task.subscribedQueues = undefined;
+    task.redrive = undefined;
     this.#running = this.#running.filter((other) => other !== tasks);
   }
 

@@ -14,7 +14,7 @@ test("entries and units above the supported version are reported as newer", () =
     catalogue: 16,
     page: 8,
     requests: 1,
-    moves: 6,
+    moves: 7,
     fifo: 2,
   };
   for (const [name, supported] of Object.entries(newest)) {

@@ -18,7 +18,7 @@ const UNIT_VERSIONS_MAX: ReadonlyMap<number, number> = new Map([
   [UNIT_KIND.catalogue, 16],
   [UNIT_KIND.page, 8],
   [UNIT_KIND.requests, 1],
-  [UNIT_KIND.moves, 6],
+  [UNIT_KIND.moves, 7],
   [UNIT_KIND.fifo, 2],
 ]);
 

@@ -12,6 +12,7 @@ import { linkLast } from "../../apply/order/fifo.ts";
 import type { Core } from "../../state/core.ts";
 import type { Located } from "../../state/message-location.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
+import { isInDepth, tallySource } from "../../state/pages/source-tally.ts";
 import type { QueuePage } from "../../state/queue.ts";
 
 /** Links a page's messages into the derived structures. Returns false if a message's group is missing. */
@@ -35,6 +36,7 @@ function linkMessages(core: Core, page: QueuePage, outbox: Located[]): boolean {
     if (state === STATE.dead) continue;
     const second = page.enqueuedSecond(position);
     page.oldestSecond = Math.min(page.oldestSecond, second);
+    if (page.origin !== undefined && isInDepth(page, position)) tallySource(page, position, 1);
     const job = page.job(position);
     if (job !== undefined) attachJob(core, page, position, job);
     if (fifo !== undefined) {

@@ -21,6 +21,7 @@ import { checkFair } from "./fair-invariants.ts";
 import { checkFifo } from "./fifo-invariants.ts";
 import { checkJobs } from "./job-invariants.ts";
 import { checkParents } from "./parent-invariants.ts";
+import { checkSources } from "./source-invariants.ts";
 import { checkTopics } from "./topic-invariants.ts";
 import { checkTransfers } from "./transfer-invariants.ts";
 
@@ -126,6 +127,7 @@ function checkQueue(core: Core, queue: QueueState, runPages: RunPages): string |
     checkCounters(queue, count) ??
     checkJobs(core, queue) ??
     checkParents(queue) ??
+    checkSources(queue) ??
     checkBodyBytes(queue, runPages) ??
     checkTimerBound(core, queue);
   if (found !== undefined) return found;
