@@ -23,6 +23,7 @@ export {
   tallyDeadLetters,
 } from "./admin/dead-letter-location.ts";
 export { groupByReason, type ReasonGroup } from "./admin/failure-reasons.ts";
+export { describeLeftMessages } from "./admin/left-messages.ts";
 export {
   describeRemoval,
   describeRetentionChange,
