@@ -16,6 +16,7 @@ import {
   createCallGuard,
   type QueueCall,
 } from "./call-guard.ts";
+import { guardDeadLetterCalls } from "./guarded-dead-letters.ts";
 import { guardJobCalls } from "./guarded-jobs.ts";
 import { guardTopicCalls } from "./guarded-topics.ts";
 import { CallSerializer } from "./limits/call-serializer.ts";
@@ -48,6 +49,7 @@ export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
       ),
     ),
     ...guardClusterCalls(broker, authorizer, charged),
+    ...guardDeadLetterCalls(broker, authorizer, guarded),
     ...guardJobCalls(broker, authorizer, guarded),
     ...guardTopicCalls(broker, authorizer, guarded),
     createQueue: guarded("createQueue", createQueue, {
@@ -304,12 +306,12 @@ function startAuthorizedMove(broker: Broker, authorizer: Authorizer): Broker["st
     if (authorizer.visibilityFilter(context) === undefined) {
       return broker.startMoveTask(context, queue, options);
     }
-    const { destination, source } = options;
+    const { destination, selection, source = selection?.source } = options;
     let rejection = authorizeSource(authorizer, context, { queue, destination });
     if (source !== undefined) {
       rejection ??= authorizer.authorize(context, "describeQueue", source);
       if (destination === undefined) rejection ??= authorizer.findDenial(context, "send", source);
-    } else if (destination === undefined) {
+    } else if (destination === undefined && selection === undefined) {
       rejection ??= await authorizeRedrive({ broker, authorizer }, context, queue);
     }
     if (rejection !== undefined) throw rejection;
@@ -319,7 +321,9 @@ function startAuthorizedMove(broker: Broker, authorizer: Authorizer): Broker["st
       // Subscribing a queue needs no right to it, so a redrive must not deliver the copies that the queue has refused.
       const maySendTo = (name: string): boolean =>
         authorizeTarget(authorizer, context, name) === undefined;
-      return broker.startMoveTask(context, queue, { ...options, maySendTo });
+      const mayReturnTo = (name: string): boolean =>
+        authorizer.findDenial(context, "send", name) === undefined;
+      return broker.startMoveTask(context, queue, { ...options, maySendTo, mayReturnTo });
     });
   };
 }

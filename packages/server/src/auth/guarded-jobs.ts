@@ -1,4 +1,5 @@
 /** Guards the job control calls that need more checks than their rows in the operation table state. */
+import { KQueueyError } from "@kqueuey/contract";
 import type { CallContext } from "../broker/broker.ts";
 import { completeAccepted } from "../broker/follow-ups/failed-completions.ts";
 import type { FollowUpMessage, JobApi, QueueAccessCheck, Schedule } from "../broker/job-api.ts";
@@ -7,7 +8,7 @@ import type { Authorizer } from "./authorizer.ts";
 import { authorizeAgain, type GuardCall } from "./call-guard.ts";
 import { effectiveLeases } from "./limits/effective-leases.ts";
 import { completionBytes, messageBytes } from "./limits/sent-bytes.ts";
-import { authorizeSource } from "./move-authorization.ts";
+import { authorizeSource, authorizeTarget } from "./move-authorization.ts";
 import { senderCheckFor } from "./own-messages.ts";
 
 /** Returns the job control calls of `broker` that have checks of their own. */
@@ -68,8 +69,8 @@ function guardMessageCalls(
     cancelMessage: guarded("cancelMessage", cancelAndAudit(broker, authorizer), {
       checksSender: (...[target]) => "messageId" in target || "key" in target,
     }),
-    retryMessage: guarded("retryMessage", (context, queue, messageId) =>
-      broker.retryMessage(context, queue, messageId, checkRetry(authorizer, context, queue)),
+    retryMessage: guarded("retryMessage", (context, queue, target) =>
+      broker.retryMessage(context, queue, target, checkRetry(authorizer, context, queue)),
     ),
     complete: guarded(
       "complete",
@@ -135,9 +136,17 @@ function checkRetry(authorizer: Authorizer, context: CallContext, named: string)
     if (role === "holder") holder = queue;
     const rejection =
       authorizer.authorize(context, "retryMessage", holder) ??
-      authorizeSource(authorizer, context, { queue: holder, destination: undefined }) ??
-      (role === "destination" ? authorizer.findDenial(context, "send", queue) : undefined);
+      authorizeSource(authorizer, context, { queue: holder, destination: undefined });
     if (rejection !== undefined) throw rejection;
+    if (role === "holder") return;
+    const denial =
+      role === "subscriber"
+        ? authorizeTarget(authorizer, context, queue)
+        : authorizer.findDenial(context, "send", queue);
+    if (denial === undefined) return;
+    if (authorizer.visibilityFilter(context)?.(queue) !== false) throw denial;
+    const text = `The access key ${context.principal} may not send to the queue to which this dead letter would return.`;
+    throw new KQueueyError("ACCESS_DENIED", text, { details: { right: "send" } });
   };
 }
 

@@ -4,6 +4,7 @@
  */
 import { ownerOfManagedQueue } from "@kqueuey/contract";
 import type { Broker, CallContext } from "../broker/broker.ts";
+import { withoutHiddenLetters } from "../broker/dead-letters/statistics.ts";
 import { checkStatsQuery } from "../broker/inspect/inspector.ts";
 import {
   ownerTotalOf,
@@ -40,11 +41,6 @@ export async function listVisibleQueueStats(
     all.push(...(await broker.listQueueStats(context, { search: "", queues, ...order })).queues);
   }
   const search = query.search.toLowerCase();
-  // The number of dead letters is the size of another queue.
-  const withoutHidden = (stats: QueueStats): QueueStats =>
-    stats.deadLetterQueue === undefined || sees(stats.deadLetterQueue)
-      ? stats
-      : { ...stats, deadLetters: 0 };
   const wanted = new Set(query.queues);
   const found = all.filter(
     ({ queue }) =>
@@ -59,7 +55,9 @@ export async function listVisibleQueueStats(
   const total = totalOf(all);
   const owners = all.filter(({ queue }) => ownerOfManagedQueue(queue) === undefined);
   return {
-    queues: found.slice(query.offset, query.offset + query.limit).map(withoutHidden),
+    queues: found
+      .slice(query.offset, query.offset + query.limit)
+      .map((stats) => withoutHiddenLetters(stats, sees)),
     found: found.length,
     total,
     ...(query.omitManaged && { ownerTotal: ownerTotalOf(owners, total) }),

@@ -18,6 +18,7 @@ import { MetadataReader } from "@kqueuey/contract";
 import type { NodeInfo } from "../host/node-info.ts";
 import type { DescribedJobAttributes } from "./attributes/stored-attributes.ts";
 import type { CallContext } from "./call-context.ts";
+import type { DeadLetterApi, DeadLetterSelection, LeftMessages } from "./dead-letter-api.ts";
 import type { FindApi } from "./find-api.ts";
 import type { HealthApi } from "./health-api.ts";
 import type { InspectApi, SamplesApi } from "./inspect-api.ts";
@@ -375,6 +376,10 @@ export interface MoveTask {
   readonly moved: number;
   /** The number of messages that stayed in the source because of a slot conflict. It is absent if none did. */
   readonly skipped?: number;
+  /** Everything that the task has left, including `skipped`. */
+  readonly left: readonly LeftMessages[];
+  /** Which messages of a shared dead-letter queue the task moves. */
+  readonly scope: "all" | "source" | "deleted_sources";
   /** Number of messages that were available when the task started. */
   readonly toMove: number;
   /** Wall clock, ms. */
@@ -448,7 +453,8 @@ export type KeyScope = Readonly<
 
 /** The queue, message and cluster operations that the APIs call. */
 export interface Broker
-  extends FindApi,
+  extends DeadLetterApi,
+    FindApi,
     HealthApi,
     InspectApi,
     JobApi,
@@ -538,10 +544,14 @@ export interface Broker
       readonly messagesPerSecond?: number;
       /** Selects the dead letters that came from this queue. */
       readonly source?: string;
+      /** Replaces `source`. The task moves only these dead letters, and leaves those that it cannot move. */
+      readonly selection?: DeadLetterSelection;
       /** Makes the call fail with INVALID_ARGUMENT unless a subscription has `queue` as its dead-letter queue. */
       readonly needsSubscription?: boolean;
       /** Set by the guard. The dead letters of a subscription return only to a queue that it accepts. */
       readonly maySendTo?: (queue: string) => boolean;
+      /** Set by the guard. The other dead letters of a selection return only to a queue that it accepts. */
+      readonly mayReturnTo?: (queue: string) => boolean;
     },
   ): Promise<{ readonly taskId: string }>;
   /** Returns the ten most recent tasks, newest first. `source` leaves out those that select another queue. */

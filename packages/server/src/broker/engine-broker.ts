@@ -8,6 +8,8 @@ import type { NodeEngine } from "@kqueuey/replica";
 import type { Broker } from "./broker.ts";
 import { tryCatchUp } from "./calls/current-metadata.ts";
 import { QueueCalls } from "./calls/queue-calls.ts";
+import { deleteDeadLetters } from "./dead-letters/deletion.ts";
+import { describeDeadLetters } from "./dead-letters/description.ts";
 import { sendWithFanIn } from "./fan-in/fan-in-send.ts";
 import { Completions } from "./follow-ups/completions.ts";
 import { HealthChecks } from "./health/health-checks.ts";
@@ -78,6 +80,9 @@ export function createEngineBroker(engine: NodeEngine, deps: EngineBrokerDeps): 
     ...operationsOf(new Schedules(calls, deps)),
     ...createTopicOperations(calls, deps),
     describeQueue: withSubscribedTopics((...args) => admin.describe(...args), calls, deps),
+    describeDeadLetters: (context, queue, query, access) =>
+      describeDeadLetters(calls, context, queue, { query, access }),
+    deleteDeadLetters: (...args) => deleteDeadLetters(calls, ...args),
     getResult: (...args) => readResults(calls, ...args),
     listWorkers: (...args) => listWorkers(calls, ...args),
     listClusterWorkers: (...args) => listClusterWorkers(calls, ...args),

@@ -5,6 +5,7 @@
 import type { BodyAttribute, FinishOutcome } from "@kqueuey/queue";
 import type { ActiveLimit, JobHolder } from "@kqueuey/replica";
 import type { CallContext } from "./call-context.ts";
+import type { DeadLetterSelection } from "./dead-letter-api.ts";
 import type { JobDetails } from "./job-types.ts";
 import type { ClusterWorkers, QueueWorkers } from "./worker-api.ts";
 
@@ -34,6 +35,8 @@ export interface PeekQuery {
   readonly cursor?: string | undefined;
   /** A Unix time. By default, an empty cursor starts after the newest record. */
   readonly sinceMs?: number | undefined;
+  /** With the state "all" of a store, returns only these dead letters. */
+  readonly selection?: DeadLetterSelection | undefined;
 }
 
 /** A message as a peek shows it. */
@@ -57,6 +60,8 @@ export interface PeekedMessage {
   readonly remainingMs: number | undefined;
   readonly groupId: string | undefined;
   readonly deduplicationId: string | undefined;
+  readonly isDeadLetter: boolean;
+  /** Undefined for a dead letter whose source has been deleted. */
   readonly deadLetterSource: string | undefined;
   /** For a copy of a published message, the id that the publish returned. */
   readonly publishId?: string | undefined;
@@ -185,8 +190,12 @@ export interface QueueStats {
   readonly receivesWaiting: number;
   /** The estimated number of workers in the last 30 to 60 seconds. */
   readonly workers: number;
-  /** The messages in the queue's dead-letter queue. It is 0 in totals, because they already count those messages. */
+  /** The queue's own letters in its dead-letter queue. It is 0 in totals, because they already count those messages. */
   readonly deadLetters: number;
+  /** False if that count is only an upper bound, or is hidden from the caller. Absent in totals. */
+  readonly hasExactDeadLetters?: boolean;
+  /** The dead letters among the queue's messages. Absent in totals, and if a leader cannot count them. */
+  readonly heldDeadLetters?: number | undefined;
   /** The limit that holds back the available messages, if one does. */
   readonly limitedBy?: ActiveLimit;
   /** The messages that expired since this node loaded its state. Unlike the other fields, it is not the leader's. */

@@ -2,6 +2,7 @@
 
 import type { HotChildCounts, KQueueyError } from "@kqueuey/contract";
 import type { CallContext } from "./call-context.ts";
+import type { DeadLetterSelection } from "./dead-letter-api.ts";
 import type { ExportApi } from "./export-api.ts";
 import type { NewMessage } from "./new-message.ts";
 
@@ -11,12 +12,19 @@ export type MessageTarget =
   | { readonly slot: string }
   | { readonly key: string; readonly checkSender?: SenderCheck };
 
-/** The message to cancel. With `includesRunning`, it may be in flight. */
-export type CancelTarget = MessageTarget & {
-  readonly includesRunning?: true;
+/** What a caller knows about a message that it has listed. */
+interface ListedMessage {
   /** The sequence number at which a peek has shown the message. It only saves the search for the id. */
   readonly sequence?: number;
-};
+  /** Restricts the call to these dead letters. The call's queue is their store. */
+  readonly selection?: DeadLetterSelection;
+}
+
+/** The message to cancel. With `includesRunning`, it may be in flight. */
+export type CancelTarget = MessageTarget & ListedMessage & { readonly includesRunning?: true };
+
+/** The dead letter to retry. */
+export type RetryTarget = ListedMessage & { readonly messageId: string };
 
 /** Why a call did not change a message. `ChangeMessageResponse` in jobs.proto describes the values. */
 export type UnchangedReason = "in_flight" | "moving" | "gone" | "not_dead_letter" | "dead_letter";
@@ -27,9 +35,13 @@ export type ChangeOutcome = "cancelled" | "rescheduled" | "retried" | UnchangedR
 /**
  * Authorizes access to a queue that a call discovers while it runs, and throws to refuse it. The broker calls it before
  * it changes anything. The `holder` is the dead-letter queue from which the message is removed, if the caller named its
- * source. The `destination` is the queue to which a retry returns the message.
+ * source. The `destination` is the queue to which a retry returns the message. It is a `subscriber` instead if the
+ * message is a copy that has never been in that queue.
  */
-export type QueueAccessCheck = (queue: string, role: "holder" | "destination") => void;
+export type QueueAccessCheck = (
+  queue: string,
+  role: "holder" | "destination" | "subscriber",
+) => void;
 
 /** Throws to refuse a call that may only concern the caller's own messages. `sender` is undefined if it is not known. */
 export type SenderCheck = (sender: string | undefined) => void;
@@ -189,7 +201,7 @@ export interface JobApi extends ExportApi {
   retryMessage(
     context: CallContext,
     queue: string,
-    messageId: string,
+    target: string | RetryTarget,
     checkAccess?: QueueAccessCheck,
   ): Promise<ChangeOutcome>;
   /** Acknowledges one delivery, stores its result and sends the follow-up messages in one step. */

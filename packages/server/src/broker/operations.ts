@@ -116,6 +116,16 @@ export const OPERATIONS: Readonly<Record<keyof Broker, Operation>> = {
     metric: "move",
   },
 
+  /** It also needs its permission on the store, and names only the sources that the key may see. */
+  describeDeadLetters: { on: "queue", needs: "see", actions: METADATA_ACTIONS, metric: "look" },
+  /** The queue is the store. A key that may cancel its messages may also call this. */
+  deleteDeadLetters: {
+    on: "queue",
+    needs: "manage",
+    actions: ["PurgeQueue"],
+    metric: "purge_queue",
+  },
+
   /** Peeking reveals message bodies. */
   peekMessages: { on: "queue", needs: "inspect", actions: ["ReceiveMessage"], metric: "look" },
   /** Group ids are part of the messages, and often name customers. */

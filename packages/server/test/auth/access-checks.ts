@@ -429,6 +429,7 @@ export const CHECKS: Readonly<Record<string, (fixture: AccessFixture) => Promise
 
 /** Returns a key that has a permission on queues, followed by keys that lack it. */
 function keysFor(required: ExpectedPermission): string[] {
+  if (required === "manage or receive") return ["may_receive", "may_send", "may_inspect"];
   const actions = ACTIONS.filter((each) => required.split(" and ").includes(each));
   const unrelatedKeys = required.startsWith("send or ") ? ["may_manage", "may_watch"] : ["another"];
   if (required === "send or receive") unrelatedKeys.push("may_inspect");

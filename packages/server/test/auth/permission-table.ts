@@ -13,6 +13,7 @@ export type ExpectedPermission =
   | Permission
   | "send or receive"
   | "send or inspect"
+  | "manage or receive"
   | "manage and send"
   | "subscribe and send"
   | "manage or manage-topics"
@@ -86,6 +87,8 @@ export const NATIVE: Readonly<Record<MethodName, Row>> = {
   listWorkers: ["listWorkers", { queue }],
   peekMessages: ["peekMessages", { queue }],
   explainMessage: ["explainMessage", { queue, messageId: "x" }],
+  describeDeadLetters: ["describeDeadLetters", { queue }],
+  deleteDeadLetters: ["deleteDeadLetters", { selection: { store: queue } }, "manage or receive"],
   getQueueHealth: ["getQueueHealth", {}],
   listClusterWorkers: ["listClusterWorkers", {}],
   findMessages: ["findMessages", { text: "x" }],

@@ -21,7 +21,7 @@ const PROBLEMS: Readonly<Record<UndeliverableCause, string>> = {
   unsuitable: "refused the size of the message or its number of attributes",
 };
 
-const REASON = /^the subscribed queue (\S+) (.+)$/;
+const REASON = /^the subscribed queue \S+ (.+)$/;
 
 /** Returns the failure reason of a subscription's dead letter. */
 export function undeliverableReason(cause: UndeliverableCause, queue: string): string {
@@ -30,11 +30,6 @@ export function undeliverableReason(cause: UndeliverableCause, queue: string): s
 
 /** Returns the cause that a result of `undeliverableReason` states, or undefined for any other failure reason. */
 export function undeliverableCauseOf(reason: string): UndeliverableCause | undefined {
-  const problem = REASON.exec(reason)?.[2];
+  const problem = REASON.exec(reason)?.[1];
   return CAUSES.find((cause) => cause !== undefined && PROBLEMS[cause] === problem);
-}
-
-/** Returns the queue that a result of `undeliverableReason` names, or undefined for any other failure reason. */
-export function subscribedQueueOf(reason: string): string | undefined {
-  return undeliverableCauseOf(reason) && REASON.exec(reason)?.[1];
 }

@@ -4,6 +4,7 @@ import { RPC, type SchemaMethod } from "@kqueuey/contract";
 import type { Broker } from "../../broker/broker.ts";
 import { ADMINISTRATION_HANDLERS } from "./administration.ts";
 import type { Caller } from "./caller.ts";
+import { DEAD_LETTER_HANDLERS } from "./dead-letters.ts";
 import { FIND_HANDLERS } from "./find.ts";
 import type { Handlers } from "./handler-types.ts";
 import { INSPECTION_HANDLERS } from "./inspection.ts";
@@ -18,11 +19,10 @@ export type UntypedHandler = (
   request: Message,
 ) => Promise<MessageInitShape<DescMessage>>;
 
-type ServedMethod = Exclude<SchemaMethod, "describeDeadLetters" | "deleteDeadLetters">;
-
 /** The handler of each method. */
-export const HANDLERS: Handlers<ServedMethod> = {
+export const HANDLERS: Handlers<SchemaMethod> = {
   ...ADMINISTRATION_HANDLERS,
+  ...DEAD_LETTER_HANDLERS,
   ...FIND_HANDLERS,
   ...INSPECTION_HANDLERS,
   ...QUEUE_HEALTH_HANDLERS,
@@ -34,7 +34,7 @@ export const HANDLERS: Handlers<ServedMethod> = {
 export function bindHandlers<T>(
   bind: (method: DescMethodUnary, handle: UntypedHandler) => T,
 ): Readonly<Record<SchemaMethod, T>> {
-  const names = Object.keys(HANDLERS).filter((name): name is ServedMethod => name in HANDLERS);
+  const names = Object.keys(HANDLERS).filter((name): name is SchemaMethod => name in HANDLERS);
   const entries = names.map((name) => [name, bind(RPC[name], HANDLERS[name] as UntypedHandler)]);
   return Object.fromEntries(entries);
 }

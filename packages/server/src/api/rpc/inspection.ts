@@ -20,6 +20,7 @@ import type {
   QueueStats,
 } from "../../broker/inspect-api.ts";
 import { checkRange, contextFor } from "./caller.ts";
+import { subjectOf } from "./dead-letters.ts";
 import type { Handlers } from "./handler-types.ts";
 import { toJobDetails } from "./job-conversion.ts";
 import { toAttribute } from "./proto-conversion.ts";
@@ -46,8 +47,9 @@ export const INSPECTION_HANDLERS: Handlers<
   >
 > = {
   async peekMessages(broker, caller, request) {
-    const context = contextFor(caller, request.queue, "");
-    const page = await broker.peekMessages(context, request.queue, queryOf(request));
+    const { queue: named, ...selected } = subjectOf(request);
+    const context = contextFor(caller, named, "");
+    const page = await broker.peekMessages(context, named, { ...queryOf(request), ...selected });
     const { nextAfter, queue } = page;
     return {
       messages: page.messages.map(toPeekedMessage),
@@ -120,7 +122,10 @@ export const INSPECTION_HANDLERS: Handlers<
 function queryOf(request: PeekMessagesRequest): Parameters<Broker["peekMessages"]>[2] {
   const { search, groupId } = request;
   const isFiltered = search !== "" || groupId !== "";
-  const wanted = request.state || (isFiltered ? "all" : "next");
+  const isSelected = request.selection !== undefined;
+  if (isSelected && request.state !== "" && request.state !== "all")
+    throw new KQueueyError("INVALID_ARGUMENT", "a selection replaces the state: omit it");
+  const wanted = request.state || (isFiltered || isSelected ? "all" : "next");
   // The client, the command line and the console all call the state `ready` "available".
   const state = wanted === "available" ? "ready" : STATES.find((each) => each === wanted);
   if (state === undefined) {
@@ -185,6 +190,7 @@ export function toPeekedMessage(
     remainingMs: remainingMs === undefined ? undefined : wholeMs(remainingMs),
     groupId,
     deduplicationId,
+    isDeadLetter: message.isDeadLetter,
     deadLetterSource,
     heldBy: toRunning(message.heldBy),
     publishId: message.publishId,

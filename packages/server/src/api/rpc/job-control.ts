@@ -40,6 +40,7 @@ import type {
 import { hasSlot } from "../../broker/messages/job-options.ts";
 import { listAllSchedules } from "./all-schedules.ts";
 import { checkQueueName, checkRange, checkTopicName, contextFor } from "./caller.ts";
+import { subjectOf } from "./dead-letters.ts";
 import type { Handler, Handlers } from "./handler-types.ts";
 import { toChildCounts, toJobOptions } from "./job-conversion.ts";
 import { totalBytes } from "./message-calls.ts";
@@ -48,151 +49,147 @@ import { bytesOf, fromNewMessage, toAttribute } from "./proto-conversion.ts";
 
 const ORDER_RANGE = { min: 0, max: 2 ** 48 - 1 };
 
+type JobMethod = Exclude<keyof typeof JobService.method, "deleteDeadLetters">;
+
 /** The handlers of JobService. */
-export const JOB_HANDLERS: Handlers<Exclude<keyof typeof JobService.method, "deleteDeadLetters">> =
-  {
-    async cancelMessage(broker, caller, { queue, target, running, sequence, requestId }) {
-      const context = contextFor(caller, queue, requestId);
-      checkRange("sequence", Number(sequence), ORDER_RANGE);
-      const which = {
-        ...(running && { includesRunning: running }),
-        ...(sequence > 0n && target.case === "messageId" && { sequence: Number(sequence) }),
-        ...fromTarget(target),
-      };
-      return { outcome: await broker.cancelMessage(context, queue, which) };
-    },
-    async rescheduleMessage(
-      broker,
-      caller,
-      { queue, target, acceptIncomplete, requestId, ...delay },
-    ) {
-      const context = contextFor(caller, queue, requestId);
-      const change = {
-        target: fromTarget(target),
-        delayMs: fromDelayFields(delay) ?? 0,
-        ...(acceptIncomplete && { acceptsIncomplete: true }),
-      };
-      return { outcome: await broker.rescheduleMessage(context, queue, change) };
-    },
-    async retryMessage(broker, caller, { queue, messageId, requestId }) {
-      const context = contextFor(caller, queue, requestId);
-      return { outcome: await broker.retryMessage(context, queue, messageId) };
-    },
-    async exportMessages(broker, caller, { queue, after, limit }) {
-      const { batchEntries } = RELAXED_LIMITS;
-      const query = { after, limit: limit === 0 ? batchEntries.max : limit };
-      checkRange("limit", query.limit, batchEntries);
-      return toExportedPage(
-        await broker.exportMessages(contextFor(caller, queue, ""), queue, query),
-      );
-    },
-    async removeMessages(broker, caller, { queue, handles }) {
-      checkRange("the number of handles", handles.length, {
-        ...RELAXED_LIMITS.batchEntries,
-        min: 0,
-      });
-      await broker.removeMessages(contextFor(caller, queue, ""), queue, handles);
-      return {};
-    },
-    async importMessages(broker, caller, { queue, messages }) {
-      const context = contextFor(caller, queue, "");
-      checkRange("the number of messages", messages.length, {
-        ...RELAXED_LIMITS.batchEntries,
-        min: 0,
-      });
-      const imported = messages.map(fromImportedMessage);
-      const bytes = totalBytes(imported.map(({ message }) => message));
-      checkRange("the size of the messages", bytes, { ...RELAXED_LIMITS.batchBytes, min: 0 });
-      return { results: [...(await broker.importMessages(context, queue, imported))] };
-    },
-    async lockExport(broker, caller, { queue, expected, token }) {
-      if (token !== "") checkTextId("token", token);
+export const JOB_HANDLERS: Handlers<JobMethod> = {
+  async cancelMessage(broker, caller, { target, running, sequence, requestId, ...subject }) {
+    const { queue, ...selected } = subjectOf(subject);
+    if (selected.selection !== undefined && target.case !== "messageId")
+      throw new KQueueyError("INVALID_ARGUMENT", "a selection requires a message_id");
+    const context = contextFor(caller, queue, requestId);
+    checkRange("sequence", Number(sequence), ORDER_RANGE);
+    const which = {
+      ...(running && { includesRunning: running }),
+      ...(sequence > 0n && target.case === "messageId" && { sequence: Number(sequence) }),
+      ...selected,
+      ...fromTarget(target),
+    };
+    return { outcome: await broker.cancelMessage(context, queue, which) };
+  },
+  async rescheduleMessage(
+    broker,
+    caller,
+    { queue, target, acceptIncomplete, requestId, ...delay },
+  ) {
+    const context = contextFor(caller, queue, requestId);
+    const change = {
+      target: fromTarget(target),
+      delayMs: fromDelayFields(delay) ?? 0,
+      ...(acceptIncomplete && { acceptsIncomplete: true }),
+    };
+    return { outcome: await broker.rescheduleMessage(context, queue, change) };
+  },
+  async retryMessage(broker, caller, { messageId, sequence, requestId, ...subject }) {
+    const { queue, ...selected } = subjectOf(subject);
+    const context = contextFor(caller, queue, requestId);
+    checkRange("sequence", Number(sequence), ORDER_RANGE);
+    const target = { messageId, ...(sequence > 0n && { sequence: Number(sequence) }), ...selected };
+    return { outcome: await broker.retryMessage(context, queue, target) };
+  },
+  async exportMessages(broker, caller, { queue, after, limit }) {
+    const { batchEntries } = RELAXED_LIMITS;
+    const query = { after, limit: limit === 0 ? batchEntries.max : limit };
+    checkRange("limit", query.limit, batchEntries);
+    return toExportedPage(await broker.exportMessages(contextFor(caller, queue, ""), queue, query));
+  },
+  async removeMessages(broker, caller, { queue, handles }) {
+    checkRange("the number of handles", handles.length, { ...RELAXED_LIMITS.batchEntries, min: 0 });
+    await broker.removeMessages(contextFor(caller, queue, ""), queue, handles);
+    return {};
+  },
+  async importMessages(broker, caller, { queue, messages }) {
+    const context = contextFor(caller, queue, "");
+    checkRange("the number of messages", messages.length, {
+      ...RELAXED_LIMITS.batchEntries,
+      min: 0,
+    });
+    const imported = messages.map(fromImportedMessage);
+    const bytes = totalBytes(imported.map(({ message }) => message));
+    checkRange("the size of the messages", bytes, { ...RELAXED_LIMITS.batchBytes, min: 0 });
+    return { results: [...(await broker.importMessages(context, queue, imported))] };
+  },
+  async lockExport(broker, caller, { queue, expected, token }) {
+    if (token !== "") checkTextId("token", token);
+    return {
+      token: await broker.lockExport(contextFor(caller, queue, ""), queue, { expected, token }),
+    };
+  },
+  async complete(broker, caller, request) {
+    const { queue, requestId } = request;
+    const context = contextFor(caller, queue, requestId);
+    const { outcome, messageIds } = await broker.complete(context, queue, fromCompletion(request));
+    return { outcome, messageIds: [...messageIds] };
+  },
+  async completeBatch(broker, caller, { queue, entries, requestId }) {
+    const context = contextFor(caller, queue, requestId);
+    checkRange("the number of entries", entries.length, RELAXED_LIMITS.batchEntries);
+    const results = await completeAccepted(
+      entries,
+      (entry) => ({
+        requestId: contextFor(caller, queue, entry.requestId).requestId,
+        ...fromCompletion(entry),
+      }),
+      (accepted) => broker.completeBatch(context, queue, accepted),
+    );
+    return {
+      results: results.map((each) =>
+        each.outcome === "error"
+          ? { outcome: each.outcome, error: errorToDetail(errorOfCompletion(each)) }
+          : { outcome: each.outcome, messageIds: [...each.messageIds] },
+      ),
+    };
+  },
+  async getResult(broker, caller, { queue, messageId, messageIds, slot, waitMs }) {
+    const context = contextFor(caller, queue, "");
+    if (slot !== "") {
+      if (messageId !== "" || messageIds.length > 0)
+        throw new KQueueyError("INVALID_ARGUMENT", "give either a slot or message ids, not both");
+      const [found] = await broker.getResult(context, queue, { messageIds, slot, waitMs });
+      const result = toResult(must(found, "a call returns at least one result"));
+      return { ...result, messageId: found?.messageId || undefined };
+    }
+    if (messageIds.length === 0) {
+      const [found] = await broker.getResult(context, queue, { messageIds: [messageId], waitMs });
       return {
-        token: await broker.lockExport(contextFor(caller, queue, ""), queue, { expected, token }),
+        ...toResult(must(found, "a call returns at least one result")),
+        messageId: undefined,
       };
-    },
-    async complete(broker, caller, request) {
-      const { queue, requestId } = request;
-      const context = contextFor(caller, queue, requestId);
-      const { outcome, messageIds } = await broker.complete(
-        context,
-        queue,
-        fromCompletion(request),
-      );
-      return { outcome, messageIds: [...messageIds] };
-    },
-    async completeBatch(broker, caller, { queue, entries, requestId }) {
-      const context = contextFor(caller, queue, requestId);
-      checkRange("the number of entries", entries.length, RELAXED_LIMITS.batchEntries);
-      const results = await completeAccepted(
-        entries,
-        (entry) => ({
-          requestId: contextFor(caller, queue, entry.requestId).requestId,
-          ...fromCompletion(entry),
-        }),
-        (accepted) => broker.completeBatch(context, queue, accepted),
-      );
-      return {
-        results: results.map((each) =>
-          each.outcome === "error"
-            ? { outcome: each.outcome, error: errorToDetail(errorOfCompletion(each)) }
-            : { outcome: each.outcome, messageIds: [...each.messageIds] },
-        ),
-      };
-    },
-    async getResult(broker, caller, { queue, messageId, messageIds, slot, waitMs }) {
-      const context = contextFor(caller, queue, "");
-      if (slot !== "") {
-        if (messageId !== "" || messageIds.length > 0)
-          throw new KQueueyError("INVALID_ARGUMENT", "give either a slot or message ids, not both");
-        const [found] = await broker.getResult(context, queue, { messageIds, slot, waitMs });
-        const result = toResult(must(found, "a call returns at least one result"));
-        return { ...result, messageId: found?.messageId || undefined };
-      }
-      if (messageIds.length === 0) {
-        const [found] = await broker.getResult(context, queue, { messageIds: [messageId], waitMs });
-        return {
-          ...toResult(must(found, "a call returns at least one result")),
-          messageId: undefined,
-        };
-      }
-      if (messageId !== "")
-        throw new KQueueyError(
-          "INVALID_ARGUMENT",
-          "give either message_id or message_ids, not both",
-        );
-      checkRange("the number of message_ids", messageIds.length, JOB_LIMITS.resultsPerCall);
-      const found = await broker.getResult(context, queue, { messageIds, waitMs });
-      return { results: found.map(toResult) };
-    },
-    async putSchedule(broker, caller, { queue, name, definition, onlyIfMissing, requestId }) {
-      const context = contextFor(caller, queue, requestId);
-      const put = { name, definition: fromDefinition(definition), onlyIfMissing };
-      const { outcome, schedule } = await broker.putSchedule(context, queue, put);
-      return { outcome, schedule: schedule && toSchedule(schedule) };
-    },
-    async listSchedules(broker, caller, request) {
-      const { queue, after, limit, name } = request;
-      if (queue === "") {
-        const all = await listAllSchedules(broker, caller, request);
-        const schedules = all.schedules.map((each) => ({ ...toSchedule(each), queue: each.queue }));
-        return { schedules, nextAfter: all.nextAfter };
-      }
-      const context = contextFor(caller, queue, "");
-      const page = await broker.listSchedules(context, queue, { after, limit, name });
-      const { schedules, nextAfter } = page;
-      return { schedules: schedules.map(toSchedule), nextAfter };
-    },
-    async deleteSchedule(broker, caller, { queue, name, requestId }) {
-      await broker.deleteSchedule(contextFor(caller, queue, requestId), queue, name);
-      return { changed: true };
-    },
-    pauseSchedule: setPaused(true),
-    resumeSchedule: setPaused(false),
-    async runSchedule(broker, caller, { queue, name, requestId }) {
-      return broker.runSchedule(contextFor(caller, queue, requestId), queue, name);
-    },
-  };
+    }
+    if (messageId !== "")
+      throw new KQueueyError("INVALID_ARGUMENT", "give either message_id or message_ids, not both");
+    checkRange("the number of message_ids", messageIds.length, JOB_LIMITS.resultsPerCall);
+    const found = await broker.getResult(context, queue, { messageIds, waitMs });
+    return { results: found.map(toResult) };
+  },
+  async putSchedule(broker, caller, { queue, name, definition, onlyIfMissing, requestId }) {
+    const context = contextFor(caller, queue, requestId);
+    const put = { name, definition: fromDefinition(definition), onlyIfMissing };
+    const { outcome, schedule } = await broker.putSchedule(context, queue, put);
+    return { outcome, schedule: schedule && toSchedule(schedule) };
+  },
+  async listSchedules(broker, caller, request) {
+    const { queue, after, limit, name } = request;
+    if (queue === "") {
+      const all = await listAllSchedules(broker, caller, request);
+      const schedules = all.schedules.map((each) => ({ ...toSchedule(each), queue: each.queue }));
+      return { schedules, nextAfter: all.nextAfter };
+    }
+    const context = contextFor(caller, queue, "");
+    const page = await broker.listSchedules(context, queue, { after, limit, name });
+    const { schedules, nextAfter } = page;
+    return { schedules: schedules.map(toSchedule), nextAfter };
+  },
+  async deleteSchedule(broker, caller, { queue, name, requestId }) {
+    await broker.deleteSchedule(contextFor(caller, queue, requestId), queue, name);
+    return { changed: true };
+  },
+  pauseSchedule: setPaused(true),
+  resumeSchedule: setPaused(false),
+  async runSchedule(broker, caller, { queue, name, requestId }) {
+    return broker.runSchedule(contextFor(caller, queue, requestId), queue, name);
+  },
+};
 
 function setPaused(isPaused: boolean): Handler<"pauseSchedule" | "resumeSchedule"> {
   return async (broker, caller, { queue, name, requestId }) => {

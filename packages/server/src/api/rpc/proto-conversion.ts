@@ -57,6 +57,7 @@ import type {
 } from "../../broker/broker.ts";
 import { unpackBodies } from "../../broker/broker.ts";
 import { awsAttributeNames } from "./aws-attributes.ts";
+import { toLeftMessages } from "./dead-letters.ts";
 import { toChildCounts } from "./job-conversion.ts";
 
 const EMPTY: Uint8Array = new Uint8Array(0);
@@ -368,6 +369,8 @@ export function toMoveTask(task: MoveTask): MessageInitShape<typeof MoveTaskSche
     messagesPerSecond,
     moved: BigInt(task.moved),
     skipped: BigInt(task.skipped ?? 0),
+    left: toLeftMessages(task.left),
+    scope: task.scope,
     toMove: BigInt(task.toMove),
     startedAtMs: BigInt(task.startedAtMs),
   };

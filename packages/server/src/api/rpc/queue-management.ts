@@ -14,8 +14,10 @@ import {
   withScopeAdvice,
 } from "@kqueuey/contract";
 import type { Broker, QueueAttributeChanges, QueueDescription } from "../../broker/broker.ts";
+import type { DeadLetterSelection } from "../../broker/dead-letter-api.ts";
 import { checkIsNotOwnSource } from "../../broker/queues/dead-letter-sources.ts";
 import { type Caller, checkQueueName, checkRange, contextFor } from "./caller.ts";
+import { subjectOf } from "./dead-letters.ts";
 import { checkTags } from "./tag-validation.ts";
 
 const LIMITS: Limits = RELAXED_LIMITS;
@@ -116,11 +118,15 @@ export function startMoveTask(
     readonly queue: string;
     readonly destination?: string | undefined;
     readonly source?: string | undefined;
+    readonly selection?: DeadLetterSelection | undefined;
     readonly messagesPerSecond?: number | undefined;
     readonly requestId: string;
   },
 ): Promise<{ readonly taskId: string }> {
-  const { queue, source, destination, messagesPerSecond } = request;
+  const { source, destination, messagesPerSecond } = request;
+  const { queue, ...selected } = subjectOf(request);
+  if (source !== undefined && selected.selection !== undefined)
+    throw new KQueueyError("INVALID_ARGUMENT", "give either source or selection, not both");
   const context = contextFor(caller, queue, request.requestId);
   if (source !== undefined) checkQueueName(source);
   if (destination !== undefined) checkQueueName(destination);
@@ -139,6 +145,7 @@ export function startMoveTask(
     ...(destination === undefined ? {} : { destination }),
     ...(messagesPerSecond === undefined ? {} : { messagesPerSecond }),
     ...(source === undefined ? {} : { source }),
+    ...selected,
   });
 }
 

@@ -22,11 +22,12 @@ const SELECTORS: { readonly [Name in keyof Broker]?: (input: Input<Name>) => Aud
   setQueueAttributes: queueChanges,
   replaceText: ({ name, to }) => ({ [name]: to }),
   pauseQueue: (paused) => ({ paused }),
-  startMoveTask: ({ source, destination, messagesPerSecond }) => ({
-    source,
+  startMoveTask: ({ source, selection, destination, messagesPerSecond }) => ({
+    source: source ?? selection?.source,
     destination,
     messagesPerSecond,
   }),
+  deleteDeadLetters: ({ selection }) => ({ source: selection.source }),
   // The definition also has a message, of which nothing may be recorded.
   putSchedule: ({ definition: { timing, timeZone, missed, overlap } }) => ({
     ...timing,

@@ -5,10 +5,8 @@ import type { HostWork, QueueWork, QueueWorker } from "../worker-api.ts";
 
 /** The statistics of a queue, and what the catalogue and the leaders add to them. */
 export interface DiagnosedStats extends QueueStats {
-  /** Set if the queue stores the dead letters of other queues or of subscriptions. */
+  /** Set if the queue stores dead letters, and has no live message that would need a worker. */
   readonly isDeadLetterQueue?: boolean;
-  /** Set instead if its first message is an ordinary job. It then needs a worker, but may also hold dead letters. */
-  readonly isMixed?: boolean;
   /** For how long the queue's newest leader has seen its workers. A node of release 2.0.0 does not report it. */
   readonly ledMs?: number | undefined;
 }
@@ -108,7 +106,7 @@ export function countRetries({ failedMessages = 0, inFlight, delayed }: Diagnose
   return Math.max(0, Math.min(delayed, failedMessages - inFlight));
 }
 
-/** Whether the queue stores dead letters and is not empty. */
-export function holdsDeadLetters(stats: DiagnosedStats): boolean {
-  return (stats.isDeadLetterQueue === true || stats.isMixed === true) && countMessages(stats) > 0;
+/** Counts the dead letters that the queue holds. If its leader cannot count them, the result is an upper bound. */
+export function countHeldLetters(stats: DiagnosedStats): number {
+  return stats.heldDeadLetters ?? (stats.isDeadLetterQueue ? countMessages(stats) : 0);
 }

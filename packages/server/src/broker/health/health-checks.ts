@@ -29,7 +29,7 @@ const REUSE_MS_MAX = 25_000;
 /** The time for examining the suspects. The health of those that remain is unknown. */
 const EXAMINATION_MS_MAX = 3_000;
 const CONCURRENT_EXAMINATIONS_MAX = 16;
-/** The number of unconsumed queues whose first message is read. The catalogue classifies the others. */
+/** The number of unconsumed queues whose first message is read, to recognise an audit queue. */
 const CLASSIFIED_QUEUES_MAX = 100;
 const FIRST_MESSAGE = { state: "all", after: 0, limit: 1, bodyBytes: 0 } as const;
 
@@ -87,27 +87,25 @@ export class HealthChecks implements HealthApi {
     const isWanted = (queue: string): boolean => only === undefined || queue === only;
     const survey = await this.#inspector.surveyQueues(names);
     const catalogue = engine.replica(METADATA_GROUP)?.machine;
-    const sourcesByStore = new Map<string, string[]>();
-    if (only !== undefined && catalogue !== undefined)
-      sourcesByStore.set(only, [...sourceQueuesOf(catalogue, only)]);
-    await forEachInBatches(host, only === undefined ? survey.queues : [], ({ stats }) => {
-      const { queue, deadLetterQueue: store = queue } = stats;
-      if (store === queue || ownerOfManagedQueue(store) !== undefined) return;
-      if (!sourcesByStore.has(store)) sourcesByStore.set(store, []);
-      sourcesByStore.get(store)?.push(queue);
+    const namedStores = new Set<string>();
+    if (only !== undefined && catalogue !== undefined && sourceQueuesOf(catalogue, only).length > 0)
+      namedStores.add(only);
+    await forEachInBatches(host, survey.queues, ({ stats: { queue, deadLetterQueue = queue } }) => {
+      if (deadLetterQueue !== queue) namedStores.add(deadLetterQueue);
     });
+    const isNamedAsStore = (queue: string): boolean =>
+      ownerOfManagedQueue(queue) !== undefined ||
+      namedStores.has(queue) ||
+      catalogue?.subscriptions.ofDeadLetterQueue(queue).some((each) => each.isDeadLetterTrusted) ===
+        true;
     const queues: Draft[] = [];
-    await forEachInBatches(host, survey.queues, ({ stats: surveyed, ledMs, countedMs }) => {
-      const { queue } = surveyed;
-      if (!isWanted(queue)) return;
-      const sources = sourcesByStore.get(queue) ?? [];
-      const isDeadLetterQueue =
-        ownerOfManagedQueue(queue) !== undefined ||
-        sources.length > 0 ||
-        catalogue?.subscriptions.ofDeadLetterQueue(queue).some((each) => each.isDeadLetterTrusted);
-      const stats = { ledMs, isDeadLetterQueue: isDeadLetterQueue === true, ...surveyed };
+    await forEachInBatches(host, survey.queues, ({ stats: surveyed, tally, ledMs, countedMs }) => {
+      if (!isWanted(surveyed.queue)) return;
+      const { held = 0, live = 0 } = tally ?? {};
+      const isDeadLetterQueue = live === 0 && (held > 0 || isNamedAsStore(surveyed.queue));
+      const stats = { ledMs, isDeadLetterQueue, ...surveyed };
       const isExamined = !needsWorkerList(stats);
-      queues.push({ stats, countedMs, sources, diagnoses: diagnoseQueue(stats), isExamined });
+      queues.push({ stats, countedMs, diagnoses: diagnoseQueue(stats), isExamined });
     });
     const examinedCount = await this.#examineSuspects(queues);
     return { queues, unavailable: survey.unavailable.filter(isWanted), examinedCount };
@@ -117,7 +115,7 @@ export class HealthChecks implements HealthApi {
   async #examineSuspects(queues: readonly Draft[]): Promise<number> {
     const unconsumed = queues
       .filter(({ stats }) => isUnconsumed(stats))
-      .sort((a, b) => likelihoodOfDeadLetters(b.stats) - likelihoodOfDeadLetters(a.stats));
+      .sort((a, b) => countMessages(b.stats) - countMessages(a.stats));
     const classified = new Set(unconsumed.slice(0, CLASSIFIED_QUEUES_MAX));
     const suspects = queues
       .filter((queue) => !queue.isExamined || classified.has(queue))
@@ -149,38 +147,19 @@ export class HealthChecks implements HealthApi {
     ]);
     const messages = pages.flatMap((page) => page.messages);
     const first = readsFirstMessage ? messages[0] : undefined;
-    if (first !== undefined) {
-      const purpose = classify(first);
-      const isMixed = draft.stats.isDeadLetterQueue === true && !purpose.isDeadLetterQueue;
-      draft.stats = { ...draft.stats, ...purpose, isMixed };
-      draft.firstSource = first.deadLetterSource;
-    }
+    if (first !== undefined && isAuditRecord(first))
+      draft.stats = { ...draft.stats, isAuditQueue: true };
     draft.diagnoses = diagnoseQueue(draft.stats, list, messages);
     draft.isExamined = true;
   }
 }
 
 function isUnconsumed(stats: DiagnosedStats): boolean {
-  return diagnoseBacklog(stats) === "unconsumed" && ownerOfManagedQueue(stats.queue) === undefined;
+  return diagnoseBacklog(stats) === "unconsumed" && stats.isDeadLetterQueue !== true;
 }
 
-/** Orders the queues that the catalogue names first, then those with failed messages, and then the largest. */
-function likelihoodOfDeadLetters(stats: DiagnosedStats): number {
-  const rank = stats.isDeadLetterQueue ? 2 : Math.sign(stats.failedMessages ?? 0);
-  return rank * 2 ** 32 + countMessages(stats);
-}
-
-/** Dead letters outlive their source, and only a node that has the setting knows the audit queue by its name. */
-function classify(
-  first: PeekedMessage,
-): Pick<DiagnosedStats, "isDeadLetterQueue" | "isAuditQueue"> {
-  const { deadLetterSource, sender, attributes } = first;
-  // A stored dead letter from release 0.1.0 is a copy that a worker sent, and has this attribute.
-  const isCopy = attributes.some(({ name }) => name === "DeadLetterSource");
+/** Only a node that has the setting knows the audit queue by its name. */
+function isAuditRecord({ sender, attributes }: PeekedMessage): boolean {
   // The cluster also sends the messages of the schedules that a node has declared, but those have attributes.
-  const isAuditRecord = sender === AUDIT_SENDER && attributes.length === 0;
-  return {
-    isDeadLetterQueue: deadLetterSource !== undefined || isCopy,
-    ...(isAuditRecord && { isAuditQueue: true }),
-  };
+  return sender === AUDIT_SENDER && attributes.length === 0;
 }

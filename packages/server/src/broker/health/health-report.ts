@@ -11,12 +11,13 @@ import {
 } from "@kqueuey/contract";
 import type { Host } from "../../host/host-port.ts";
 import { forEachInBatches } from "../batches.ts";
+import { withoutHiddenLetters } from "../dead-letters/statistics.ts";
 import type { QueueAccess, QueueFinding, QueueHealth, QueueHealthQuery } from "../health-api.ts";
 import { diagnoseBacklog } from "./backlog.ts";
 import {
+  countHeldLetters,
   countMessages,
   type DiagnosedStats,
-  holdsDeadLetters,
   LONG_MS,
   type QueueDiagnosis,
   RECENT_MS,
@@ -28,10 +29,6 @@ import { rankQueues } from "./queue-rankings.ts";
 export interface JudgedQueue {
   readonly stats: DiagnosedStats;
   readonly countedMs: number | undefined;
-  /** The queues that name this one as their dead-letter queue. */
-  readonly sources: readonly string[];
-  /** The source of the queue's first message, if it was read and is a dead letter. */
-  readonly firstSource?: string | undefined;
   /** The results of all rules that apply. */
   readonly diagnoses: readonly QueueDiagnosis[];
   /** False if the rules have lacked the queue's workers or messages. */
@@ -94,7 +91,7 @@ export async function reportHealth(
     unknown.get(reason)?.push(queue);
   });
   const diagnosed = notable.filter(({ diagnoses }) => diagnoses.length > 0).sort(byUrgency);
-  const stores = notable.filter(({ stats }) => holdsDeadLetters(stats)).sort(byNeglect);
+  const stores = notable.filter(({ stats }) => countHeldLetters(stats) > 0).sort(byNeglect);
   const { findings, omitted } = selectFindings(diagnosed, stores);
   const allUnknown = [...unknown.values()].flat();
   return {
@@ -130,23 +127,11 @@ function isNotable(stats: DiagnosedStats): boolean {
   );
 }
 
-/** Removes what a restricted key may not learn: the names and sizes of other queues, and the workers if `isDenied`. */
+/** Removes what a restricted key may not learn: the sizes of other queues, and the workers if `isDenied`. */
 function restrict(judged: JudgedQueue, { sees }: QueueAccess, isDenied: boolean): JudgedQueue {
-  const { queue, deadLetterQueue = queue } = judged.stats;
-  const sources = judged.sources.filter((source) => sees(source));
-  const sized = sees(deadLetterQueue) ? judged.stats : { ...judged.stats, deadLetters: 0 };
-  // A key that may inspect the queue can read the source of its first message itself.
-  if (!isDenied) return { ...judged, sources, stats: sized };
-  const isDeadLetterQueue = isManaged(queue) || sources.length > 0;
-  const stats = { ...sized, isDeadLetterQueue, isMixed: false };
-  const { countedMs } = judged;
-  return {
-    stats,
-    countedMs,
-    sources,
-    diagnoses: diagnoseQueue(stats),
-    isExamined: !needsWorkerList(stats),
-  };
+  const stats = withoutHiddenLetters(judged.stats, sees);
+  if (!isDenied) return { ...judged, stats };
+  return { ...judged, stats, diagnoses: diagnoseQueue(stats), isExamined: !needsWorkerList(stats) };
 }
 
 /** A queue without a diagnosis is healthy only if the rules had all their evidence. */
@@ -174,9 +159,9 @@ function byUrgency(a: JudgedQueue, b: JudgedQueue): number {
   return rankOf(b) - rankOf(a) || bySize(a, b);
 }
 
-/** Dead letters are a warning only once they are a minute old and nothing receives them. A mixed queue gets a note. */
+/** Dead letters are a warning only once they are a minute old and nothing receives them. */
 function isNeglected({ stats }: JudgedQueue): boolean {
-  return !stats.isMixed && diagnoseBacklog(stats) === "unconsumed";
+  return diagnoseBacklog(stats) === "unconsumed";
 }
 
 function byNeglect(a: JudgedQueue, b: JudgedQueue): number {
@@ -239,11 +224,12 @@ function blockedFinding(stats: DiagnosedStats): QueueFinding {
 }
 
 function deadLetterFinding(judged: JudgedQueue): QueueFinding {
-  const { stats, sources, firstSource } = judged;
+  const { stats } = judged;
   const owner = ownerOfManagedQueue(stats.queue);
-  const count = countMessages(stats);
-  const holder = owner === undefined ? `${stats.queue} holds` : `${owner} has`;
-  const command = ["kqueuey dlq list", owner ?? firstSource ?? sources[0] ?? []].flat().join(" ");
+  const count = countHeldLetters(stats);
+  const bound = stats.heldDeadLetters === undefined ? " up to" : "";
+  const holder = owner === undefined ? `${stats.queue} holds${bound}` : `${owner} has`;
+  const command = `kqueuey dlq list ${owner ?? `--store ${stats.queue}`}`;
   return {
     kind: "dead_letters",
     severity: isNeglected(judged) ? "warning" : "ok",

@@ -6,10 +6,10 @@ import { ownerOfManagedQueue } from "@kqueuey/contract";
 import type { QueueRankings } from "../health-api.ts";
 import { diagnoseBacklog, isOldBacklog } from "./backlog.ts";
 import {
+  countHeldLetters,
   countMessages,
   countRetries,
   type DiagnosedStats,
-  holdsDeadLetters,
 } from "./diagnosis-facts.ts";
 
 /** The number of queues in each list. */
@@ -20,10 +20,10 @@ const ISOLATED = { count: 10, part: 0.05 };
 /** Builds the lists. Dead letters and audit records are never a backlog. */
 export function rankQueues(queues: readonly DiagnosedStats[]): QueueRankings {
   const ofJobs = queues.filter((stats) => !stats.isDeadLetterQueue && !stats.isAuditQueue);
-  const stores = queues.filter(holdsDeadLetters);
+  const stores = queues.filter((stats) => countHeldLetters(stats) > 0);
   return {
     failures: firstOf(queues.filter(hasNotableFailures), byFailures),
-    deadLetters: firstOf(stores, (a, b) => countMessages(b) - countMessages(a)),
+    deadLetters: firstOf(stores, (a, b) => countHeldLetters(b) - countHeldLetters(a)),
     oldest: firstOf(ofJobs.filter(hasBacklog), (a, b) => b.oldestMs - a.oldestMs),
     withoutWorkers: firstOf(ofJobs.filter(lacksWorkers), (a, b) => b.available - a.available),
   };

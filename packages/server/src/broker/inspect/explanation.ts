@@ -24,6 +24,7 @@ export interface ExplanationFacts {
         readonly lastFailure: string | undefined;
         readonly job?: JobDetails | undefined;
         readonly heldBy?: JobHolder | undefined;
+        readonly isDeadLetter?: boolean;
       }
     | undefined;
   readonly deadLetterQueue: string | undefined;
@@ -302,7 +303,7 @@ function describeRestriction(
 
 /** The dead letter of a subscription has no source queue in which it could be explained. */
 function describeUndeliverable({ message, deadLetterQueue }: ExplanationFacts): string {
-  const reason = message?.lastFailure ?? "";
+  const reason = message?.isDeadLetter ? (message.lastFailure ?? "") : "";
   if (deadLetterQueue !== undefined || undeliverableCauseOf(reason) === undefined) return "";
   return `; it is a dead letter because ${reason}`;
 }

@@ -194,6 +194,7 @@ export class FinishedMessages {
       groupId: excerpt?.groupId,
       deduplicationId: excerpt?.deduplicationId,
       publishId: publish && messageId(secret, toQueueId(publish.queue), sequence(publish.sequence)),
+      isDeadLetter: false,
       deadLetterSource: undefined,
       isLost: excerpt === undefined,
       lastFailure: record.failure || undefined,

@@ -5,27 +5,15 @@
 
 import type { GroupId } from "@kqueuey/base";
 import { KQueueyError, managedQueueNameOf } from "@kqueuey/contract";
-import type { JobView, PeekOrder, QueueId } from "@kqueuey/queue";
-import {
-  queueId as asQueueId,
-  messageId,
-  readBodyRecord,
-  sequence,
-  subscribedQueueOf,
-} from "@kqueuey/queue";
-import {
-  type InspectedMessage,
-  type InspectResult,
-  METADATA_GROUP,
-  QUEUE_STATS_SORTS,
-} from "@kqueuey/replica";
+import type { JobView, PeekOrder } from "@kqueuey/queue";
+import { queueId as asQueueId, messageId, readBodyRecord, sequence } from "@kqueuey/queue";
+import { type InspectedMessage, METADATA_GROUP, QUEUE_STATS_SORTS } from "@kqueuey/replica";
 import { forEachInBatches } from "../batches.ts";
 import type { CallContext } from "../broker.ts";
 import { ignoreNotFound } from "../calls/engine-call.ts";
 import { type Holder, holdersOf } from "../calls/holders.ts";
 import type { QueueCall } from "../calls/message-finder.ts";
 import {
-  findMessage,
   inspect,
   parseMessageId,
   partialSearchError,
@@ -33,6 +21,9 @@ import {
 } from "../calls/message-finder.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
 import type { QueueLocation } from "../calls/queue-directory.ts";
+import { findOwnMessage, type OwnMessage } from "../dead-letters/own-message.ts";
+import { findOwners, nameOfOwner, type Owner } from "../dead-letters/ownership.ts";
+import { readSelectedPages, resolveSelection } from "../dead-letters/selection.ts";
 import type {
   Explanation,
   InspectApi,
@@ -70,9 +61,6 @@ const NO_BYTES: Uint8Array = new Uint8Array(0);
 const STATS_NAMES_MAX = 65_535;
 /** No queue name is this long. Longer texts are cut to fit the peer protocol, and still match nothing. */
 const UNMATCHABLE_LENGTH = 128;
-
-/** The names of the queues that the dead letters of one page come from. Each lookup is a request to a leader. */
-type SourceNames = Map<QueueId, Promise<string | undefined>>;
 
 /** Serves peek, explain and queue statistics. */
 export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
@@ -114,39 +102,38 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
   }
 
   async #peek(context: CallContext, queue: string, query: PeekQuery): Promise<PeekedPage> {
-    const { state, search: _, groupId = "", ...rest } = query;
+    const { state, search: _, groupId = "", selection, ...rest } = query;
     // The leader can skip the messages of other groups without reading their bodies.
-    const selection =
-      groupId !== ""
-        ? ({ kind: "peekGroup", groupKey: keyOf(groupId) } as const)
-        : ({ kind: "peek" } as const);
+    const groupKey = groupId === "" ? undefined : keyOf(groupId);
     const from = state === "dead_letters" ? await this.#deadLetterQueueOf(context, queue) : queue;
+    const toPage = async (order: PeekOrder, pages: readonly HolderPage[]): Promise<PeekedPage> => {
+      const { found, nextAfter } = mergePeeks(pages, { order, limit: query.limit });
+      return {
+        messages: await this.#toPeekedMessages(context, from, found),
+        nextAfter,
+        queue: from,
+      };
+    };
+    if (selection !== undefined) {
+      const selected = await resolveSelection(this.#calls, context, queue, selection);
+      const page = { groupKey, ...rest };
+      return toPage("all", await readSelectedPages(this.#calls, context, selected, page));
+    }
     return this.#calls.onQueue(context, from, async (location) => {
       if (location.partitions !== undefined)
         await this.#calls.confirmLocation(context, from, location);
       if (state === "finished") return this.#finished.peek({ context, queue, location }, query);
+      const kind = groupKey
+        ? ({ kind: "peekGroup", groupKey } as const)
+        : ({ kind: "peek" } as const);
+      const order = ORDERS[state];
       const pages = holdersOf(location).map(async (holder): Promise<HolderPage> => {
-        const query = {
-          ...selection,
-          queueId: holder.queueId,
-          order: ORDERS[state],
-          ...rest,
-        } as const;
+        const query = { ...kind, queueId: holder.queueId, order, ...rest } as const;
         const response = await inspect(this.#calls, context, holder, query);
         if (response.kind !== "peeked") throw unexpectedResponse(response, from);
         return { holder, ...response };
       });
-      const { found, nextAfter } = mergePeeks(await Promise.all(pages), {
-        order: ORDERS[state],
-        limit: query.limit,
-      });
-      const sources: SourceNames = new Map();
-      const messages = await Promise.all(
-        found.map(({ holder, message }) =>
-          this.#toPeekedMessage(context, holder, message, sources),
-        ),
-      );
-      return { messages, nextAfter, queue: from };
+      return toPage(order, await Promise.all(pages));
     });
   }
 
@@ -158,23 +145,16 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
   ): Promise<Explanation> {
     const bytes = parseMessageId(id);
     return this.#calls.onQueue(context, queue, async (location) => {
-      const { queueId, group } = location;
-      const { response, where, isPartial } = await findMessage(
-        this.#calls,
-        { context, queue, location },
-        bytes,
-        { needsOrder: true },
-      );
+      const { queueId } = location;
+      const found = await findOwnMessage(this.#calls, { context, queue, location }, bytes, {
+        needsOrder: true,
+      });
+      const { response, where, isPartial } = found;
       const { message: seen, waiting, lastReceiveAgoMs } = response;
       const { deadLetterQueue: deadLetterQueueId, restriction, ...why } = response.why;
       const pausedAtMs = this.#pauses.pausedAtMs(queueId);
-      const { message, blocker } = await this.#describe(context, where, response, mayRead);
-      const deadLetterQueue =
-        deadLetterQueueId &&
-        (await this.#calls.directory.nameAtLeader(
-          { group, queueId: deadLetterQueueId },
-          context.signal,
-        ));
+      const { message, blocker } = await this.#describe(context, found, mayRead);
+      const deadLetterQueue = deadLetterQueueId && found.store;
       const isReadable = mayRead(deadLetterQueue ?? queue);
       const explanation = buildExplanation({
         ...why,
@@ -215,12 +195,15 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
   /** Returns an explained message and the message that blocks it, with their workers. */
   async #describe(
     context: CallContext,
-    where: QueueLocation,
-    response: Extract<InspectResult, { kind: "explained" }>,
+    { where, response, store }: OwnMessage,
     mayRead: (queue: string) => boolean,
   ): Promise<{ message: PeekedMessage | undefined; blocker: ExplanationFacts["blocker"] }> {
     const { message: seen, blocker: view } = response;
-    const found = seen ? [await this.#toPeekedMessage(context, where, seen)] : [];
+    const found = await this.#toPeekedMessages(
+      context,
+      store,
+      seen ? [{ holder: where, message: seen }] : [],
+    );
     const first = view ? [{ ...this.#summarize(where.group, view), sequence: view.sequence }] : [];
     const sources = found
       .flatMap((each) => each.deadLetterSource ?? [])
@@ -330,19 +313,25 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
     });
   }
 
-  async #toPeekedMessage(
+  /** Converts messages that were read from the partitions of `store`. */
+  async #toPeekedMessages(
     context: CallContext,
-    { group }: QueueLocation,
+    store: string,
+    found: readonly { readonly holder: Holder; readonly message: InspectedMessage }[],
+  ): Promise<PeekedMessage[]> {
+    const views = found.map(({ message }) => message.view);
+    const owners = await findOwners(this.#calls, context, store, views);
+    return found.map(({ holder, message }, at) =>
+      this.#toPeekedMessage(holder, message, owners[at]),
+    );
+  }
+
+  #toPeekedMessage(
+    { group }: Holder,
     { view, record, bodyLength }: InspectedMessage,
-    sources: SourceNames = new Map(),
-  ): Promise<PeekedMessage> {
+    owner: Owner | undefined,
+  ): PeekedMessage {
     const read = record === undefined ? undefined : readBodyRecord(record);
-    const { directory } = this.#calls;
-    const source = view.sourceQueue;
-    if (source !== undefined && !sources.has(source))
-      sources.set(source, directory.nameAtLeader({ group, queueId: source }, context.signal));
-    // A worker can fail a live job with any text, so the reason counts only for the copy of a topic.
-    const subscribedQueue = read?.topic && subscribedQueueOf(view.failure);
     const publish = read?.topic?.followUp;
     const { bytes: secret } = this.#calls.secret.get();
     return {
@@ -358,7 +347,8 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
       receiveCount: view.receiveCount,
       groupId: read?.groupId,
       deduplicationId: read?.deduplicationId,
-      deadLetterSource: source === undefined ? subscribedQueue : await sources.get(source),
+      isDeadLetter: owner !== undefined,
+      deadLetterSource: nameOfOwner(owner),
       publishId: publish && messageId(secret, asQueueId(publish.queue), sequence(publish.sequence)),
       isLost: read === undefined,
       lastFailure: view.failure === "" ? undefined : view.failure,

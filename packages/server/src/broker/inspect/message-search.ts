@@ -2,7 +2,6 @@
  * Searches a queue's messages by group and text. There is no index of texts, so a search filters the pages of ordinary
  * peeks, which leave the leader free for other work in between. It stops at a bound and returns a cursor.
  */
-import { ownerOfManagedQueue } from "@kqueuey/contract";
 import type { Host } from "../../host/host-port.ts";
 import type { PeekedMessage, PeekedPage, PeekQuery } from "../inspect-api.ts";
 import { MessageMatcher, SEARCHED_BODY_BYTES } from "./message-matcher.ts";
@@ -27,9 +26,9 @@ export async function searchMessages(
 ): Promise<PeekedPage> {
   const { search = "", groupId = "", limit } = query;
   const ownIn = (page: PeekedPage): readonly PeekedMessage[] =>
-    source === undefined || ownerOfManagedQueue(page.queue) === source
+    source === undefined
       ? page.messages
-      : page.messages.filter((message) => sourceOf(message) === source);
+      : page.messages.filter((message) => message.deadLetterSource === source);
   const isSearch = search !== "" || groupId !== "";
   const unfiltered = isSearch ? undefined : await peek(query);
   if (unfiltered && ownIn(unfiltered).length === unfiltered.messages.length) return unfiltered;
@@ -64,12 +63,6 @@ export async function searchMessages(
       return { ...page, messages, ...(isSearch && { examined, partlySearched }) };
     after = page.nextAfter;
   }
-}
-
-/** The workers of early releases dead-lettered a message by sending a copy, which has its source in an attribute. */
-function sourceOf({ deadLetterSource, attributes }: PeekedMessage): string | undefined {
-  const declared = attributes.find(({ name }) => name === "DeadLetterSource")?.value;
-  return deadLetterSource ?? (declared && Buffer.from(declared).toString());
 }
 
 async function selectMatches(

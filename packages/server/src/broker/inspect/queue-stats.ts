@@ -21,6 +21,8 @@ import { callEngine, unexpectedReply } from "../calls/engine-call.ts";
 import { holdersOf } from "../calls/holders.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
 import { type DirectoryEngine, QueueDirectory } from "../calls/queue-directory.ts";
+import { readTallies, withLetterCounts } from "../dead-letters/statistics.ts";
+import { readSources } from "../dead-letters/store-counts.ts";
 import type { QueueStats, QueueStatsPage } from "../inspect-api.ts";
 
 type StatsQuery = Extract<InspectQuery, { kind: "stats" | "ownerStats" }>;
@@ -35,7 +37,7 @@ export interface GroupPage extends QueueStatsPage {
 
 /** The collaborators of `listQueueStats`. */
 export interface QueueStatsDeps {
-  readonly calls: Pick<QueueCalls, "engine" | "directory">;
+  readonly calls: Pick<QueueCalls, "engine" | "directory" | "host">;
   isPaused(queue: QueueId): boolean;
   clusterNow(group: GroupId): number | undefined;
 }
@@ -66,7 +68,6 @@ export async function listQueueStats(
   const page = await readPage(deps, query, signal);
   const sizes = new Map(page.queues.map((stats) => [stats.queue, sizeOf(stats)]));
   const targets = new Set(page.queues.flatMap(({ deadLetterQueue }) => deadLetterQueue ?? []));
-  if (targets.size === 0) return page;
   // A dead-letter queue may be in any group, and may have partitions.
   const names = [...targets].filter((name) => !sizes.has(name));
   if (names.length > 0) {
@@ -74,12 +75,11 @@ export async function listQueueStats(
     const others = await readPage(deps, { kind: "stats", search: "", names, ...order }, signal);
     for (const stats of others.queues) sizes.set(stats.queue, sizeOf(stats));
   }
-  const queues = page.queues.map((stats) =>
-    stats.deadLetterQueue === undefined
-      ? stats
-      : { ...stats, deadLetters: sizes.get(stats.deadLetterQueue) ?? 0 },
+  const { calls } = deps;
+  const tallies = await readTallies(calls, sizes, (holders) =>
+    readSources(calls.engine, holders, signal),
   );
-  return { ...page, queues };
+  return { ...page, queues: page.queues.map((stats) => withLetterCounts(stats, sizes, tallies)) };
 }
 
 /** Counts the messages of a queue in all states. */

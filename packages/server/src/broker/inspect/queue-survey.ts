@@ -9,6 +9,8 @@ import type { Host } from "../../host/host-port.ts";
 import { forEachInBatches } from "../batches.ts";
 import { withDeadline } from "../calls/deadline.ts";
 import { holdersOf } from "../calls/holders.ts";
+import { type LetterTally, readTallies, withLetterCounts } from "../dead-letters/statistics.ts";
+import { readSources } from "../dead-letters/store-counts.ts";
 import type { QueueStats } from "../inspect-api.ts";
 import {
   askLeader,
@@ -31,6 +33,8 @@ interface Observation {
 /** The statistics of a queue, with the shortest periods among the leaders of its partitions. */
 export interface ObservedStats extends Observation {
   readonly stats: QueueStats;
+  /** Undefined if a leader has not counted the queue's messages by source. */
+  readonly tally: LetterTally | undefined;
 }
 
 /** The result of a survey. */
@@ -81,11 +85,7 @@ export async function surveyQueues(
     });
   }
   const surveys = [first, ...others.filter((survey) => survey !== undefined)];
-  const queues = await combine(deps, host, surveys);
-  return {
-    queues: queues.filter(({ stats }) => !unavailable.has(stats.queue)),
-    unavailable: [...unavailable],
-  };
+  return { queues: await combine(deps, host, surveys, unavailable), unavailable: [...unavailable] };
 }
 
 /** Returns undefined if the group's leader does not respond. */
@@ -113,11 +113,12 @@ async function surveyGroup(
   }
 }
 
-/** Adds up the partitions of each queue, and adds the number of its dead letters. */
+/** Adds up the partitions of each available queue, and adds the counts of dead letters. */
 async function combine(
   deps: QueueStatsDeps,
   host: Host,
   surveys: readonly GroupSurvey[],
+  unavailable: ReadonlySet<string>,
 ): Promise<readonly ObservedStats[]> {
   const observations = new Map<string, Observation>();
   for (const survey of surveys) {
@@ -130,16 +131,20 @@ async function combine(
       },
     );
   }
-  const { queues } = mergePages(
-    deps,
-    surveys.map(({ page }) => page),
+  const pages = surveys.map(({ page }) => page);
+  const queues = mergePages(deps, pages).queues.filter(({ queue }) => !unavailable.has(queue));
+  const sizes = new Map<string, number>();
+  await forEachInBatches(host, queues, (stats) => sizes.set(stats.queue, sizeOf(stats)));
+  const tallies = await readTallies(deps.calls, sizes, (holders) =>
+    withDeadline(host, RESPONSE_MS_MAX, (signal) =>
+      readSources(deps.calls.engine, holders, signal),
+    ),
   );
-  const sizes = new Map(queues.filter(sizeOf).map((stats) => [stats.queue, sizeOf(stats)]));
   const observed: ObservedStats[] = [];
   await forEachInBatches(host, queues, (stats) => {
     const { ledMs, countedMs } = observations.get(stats.queue) ?? {};
-    const deadLetters = sizes.get(stats.deadLetterQueue ?? "");
-    observed.push({ stats: deadLetters ? { ...stats, deadLetters } : stats, ledMs, countedMs });
+    const tally = tallies.get(stats.queue);
+    observed.push({ stats: withLetterCounts(stats, sizes, tallies), tally, ledMs, countedMs });
   });
   return observed;
 }

@@ -54,12 +54,13 @@ export class SearchResults {
     this.#examined += 1;
     if (sentAtMs > untilMs || Math.max(sentAtMs, finished?.finishedAtMs ?? 0) < sinceMs) return;
     if (!(await this.#compare(holder, message))) return;
+    // The history records of a managed queue are no dead letters, but also belong to its owner.
     const source = message.deadLetterSource ?? ownerOfManagedQueue(holder);
     const queue = source !== undefined && this.#mayRead(source) ? source : holder;
     if (queues.length > 0 && !queues.includes(queue) && !queues.includes(holder)) return;
     const body = message.body.slice(0, RETURNED_BODY_BYTES);
     const deadLetterSource = queue === source ? message.deadLetterSource : undefined;
-    const state = stateOf(message, source !== undefined);
+    const state = stateOf(message);
     this.#matches.push({ queue, state, holder, message: { ...message, body, deadLetterSource } });
     this.#bytes += attributes.reduce((sum, { value }) => sum + value.length, body.length);
   }
@@ -136,7 +137,7 @@ export class SearchResults {
   }
 }
 
-function stateOf({ state }: PeekedMessage, isDeadLetter: boolean): FoundMessage["state"] {
+function stateOf({ state, isDeadLetter }: PeekedMessage): FoundMessage["state"] {
   if (state === "finished" || state === "moving") return state;
   if (isDeadLetter) return "dead";
   return state === "ready" ? "available" : state;

@@ -15,13 +15,8 @@ import {
   RELAXED_LIMITS,
   whyUnsupported,
 } from "@kqueuey/contract";
-import {
-  encodeChangeMessage,
-  type JobResult,
-  type MessageView,
-  type QueueId,
-  type RequestId,
-} from "@kqueuey/queue";
+import { encodeChangeMessage, type JobResult, type QueueId, type RequestId } from "@kqueuey/queue";
+import type { InspectedMessage } from "@kqueuey/replica";
 import type { CallContext } from "../call-context.ts";
 import {
   asJobOutcome,
@@ -29,12 +24,16 @@ import {
   unexpectedResult,
   wasApplied,
 } from "../calls/command-outcomes.ts";
-import { ifAppliedToDeletedQueue, rejectionError, unexpectedReply } from "../calls/engine-call.ts";
+import {
+  ifAppliedToDeletedQueue,
+  levelTooLow,
+  rejectionError,
+  unexpectedReply,
+} from "../calls/engine-call.ts";
 import { type Holder, holdersOf } from "../calls/holders.ts";
 import {
   type FoundMessage,
   findAtSequence,
-  findMessage,
   locateDeadLetterQueue,
   parseMessageId,
   partialSearchError,
@@ -42,7 +41,17 @@ import {
 } from "../calls/message-finder.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
 import { isFirstTryAt } from "../calls/request-ids.ts";
-import type { CancelTarget, ChangeOutcome, JobApi, QueueAccessCheck } from "../job-api.ts";
+import { findOwnMessage } from "../dead-letters/own-message.ts";
+import { findOwners, type Owner, recordedSourceOf } from "../dead-letters/ownership.ts";
+import { isCopy, supportsPlans } from "../dead-letters/redrive.ts";
+import { resolveSelection, selectedOwnerOf } from "../dead-letters/selection.ts";
+import type {
+  CancelTarget,
+  ChangeOutcome,
+  JobApi,
+  QueueAccessCheck,
+  RetryTarget,
+} from "../job-api.ts";
 import { describeInvalidSlot, kindOf } from "../messages/job-options.ts";
 import { senderOf } from "../messages/ownership.ts";
 import { findIdOfKey } from "./key-lookup.ts";
@@ -101,12 +110,12 @@ export class MessageChanges {
   retryMessage(
     context: CallContext,
     queue: string,
-    messageId: string,
+    target: string | RetryTarget,
     checkAccess?: QueueAccessCheck,
   ): Promise<ChangeOutcome> {
     return this.#change(context, queue, {
       action: "retry",
-      target: { messageId },
+      target: typeof target === "string" ? { messageId: target } : target,
       checkAccess,
     });
   }
@@ -150,12 +159,13 @@ export class MessageChanges {
     if (earlier !== undefined) return outcomeOf(call, earlier);
     for (let lookups = 1; found !== undefined; lookups++) {
       if (found === "partial") throw partialSearchError();
-      const refusal = await this.#check(call, found);
-      if (refusal !== undefined) return refusal;
+      const checked = await this.#check(call, found);
+      if (typeof checked === "string") return checked;
       const { sequence, job, originQueue, originSequence } = found.message;
       const mayBeReplaced = (job?.slot ?? "") !== "";
       const origin = mayBeReplaced ? { queue: originQueue, sequence: originSequence } : undefined;
       const result = await this.#propose(call, found.where, sequence, {
+        ...checked,
         origin,
         isParent: job?.children !== undefined,
       });
@@ -175,45 +185,65 @@ export class MessageChanges {
       const peeked = await findAtSequence(this.#calls, call, id, target.sequence);
       if (peeked !== undefined) {
         checkSender?.(senderOf(peeked.message));
-        return { message: peeked.message.view, deadLetterQueue: undefined, where: peeked.where };
+        return { message: peeked.message.view, store: queue, where: peeked.where };
       }
     }
-    let found = await findMessage(this.#calls, call, id);
+    let found = await findOwnMessage(this.#calls, call, id);
     if (found.response.message === undefined) {
       await this.#calls.confirmPartitions(context, queue, location);
       // The lookup reads one Raft group after the other, so it can miss a dead letter that is just returning.
-      found = await findMessage(this.#calls, call, id);
+      found = await findOwnMessage(this.#calls, call, id);
     }
     if (found.response.message === undefined)
       return found.isPartial === true ? "partial" : undefined;
     const message = found.response.message.view;
     checkSender?.(senderOf(found.response.message));
-    const { deadLetterQueue } = found.response.why;
-    const isForeign = deadLetterQueue !== undefined && message.sourceQueue !== location.queueId;
-    return isForeign ? undefined : { message, deadLetterQueue, where: found.where };
+    return { message, store: found.store, where: found.where };
   }
 
-  /** Authorizes the queues that the lookup has discovered. Returns the outcome if the action does not apply. */
+  /**
+   * Authorizes the queues that the lookup has discovered. Returns the outcome if the action does not apply, and
+   * otherwise the destination of a retry if the message's row does not name it.
+   */
   async #check(
     call: ChangeCall,
-    { message, deadLetterQueue }: Located,
-  ): Promise<ChangeOutcome | undefined> {
+    found: Located,
+  ): Promise<ChangeOutcome | Pick<Known, "destination">> {
     const { action, checkAccess } = call.change;
-    const source = message.sourceQueue;
-    if (action === "reschedule") return source === undefined ? undefined : "dead_letter";
-    const { directory } = this.#calls;
-    const { signal } = call.context;
-    if (deadLetterQueue !== undefined) {
-      const holder = await directory.locate(deadLetterQueue, signal);
-      if (holder === undefined) return "gone";
-      checkAccess?.(holder.name, "holder");
+    const { message, store } = found;
+    if (action === "reschedule")
+      return message.sourceQueue === undefined && store === call.queue ? {} : "dead_letter";
+    const needsOwner = action === "retry" || call.change.target.selection !== undefined;
+    const owner = needsOwner ? await this.#ownerOf(call, found) : undefined;
+    if (owner === "unselected") return "gone";
+    if (store !== call.queue) checkAccess?.(store, "holder");
+    if (!needsOwner) return {};
+    if (owner === undefined) return message.state === "moving" ? "moving" : "not_dead_letter";
+    if (action === "cancel") return {};
+    if (owner === "deleted") throw sourceGoneError();
+    checkAccess?.(
+      owner.name,
+      isCopy(store, recordedSourceOf(message)) ? "subscriber" : "destination",
+    );
+    if (owner.queueId === message.sourceQueue) return {};
+    if (!supportsPlans(this.#calls))
+      throw levelTooLow("retrying a single dead letter that has never been in its queue");
+    return { destination: owner.queueId };
+  }
+
+  /** Returns the owner of a dead letter, `unselected` if it is outside the call's selection, or else undefined. */
+  async #ownerOf(
+    { context, queue, change }: ChangeCall,
+    { message, store, where }: Located,
+  ): Promise<Owner | "unselected" | undefined> {
+    const { selection } = change.target;
+    if (selection !== undefined) {
+      const selected = await resolveSelection(this.#calls, context, queue, selection);
+      const owner = store === queue ? selectedOwnerOf(selected, where, message) : undefined;
+      if (owner !== undefined) return owner;
     }
-    if (action === "cancel") return undefined;
-    if (source === undefined) return message.state === "moving" ? "moving" : "not_dead_letter";
-    const destination = await directory.locate(source, signal);
-    if (destination === undefined) throw sourceGoneError();
-    checkAccess?.(destination.name, "destination");
-    return undefined;
+    const [owner] = await findOwners(this.#calls, context, store, [message]);
+    return owner !== undefined && selection !== undefined ? "unselected" : owner;
   }
 
   /** Returns the result of an earlier attempt of the call that found the message, and records what it has sent. */
@@ -238,7 +268,7 @@ export class MessageChanges {
     call: ChangeCall,
     holder: Holder,
     message: number | string,
-    { origin, isParent = false }: Known = {},
+    { origin, destination, isParent = false }: Known = {},
   ): Promise<JobResult> {
     const { context, queue, change, sent } = call;
     const { group, queueId } = holder;
@@ -250,6 +280,7 @@ export class MessageChanges {
       action,
       message,
       origin,
+      destination,
       delayMs,
       retainsFromDue: action === "reschedule" || undefined,
       includesRunning: change.target.includesRunning,
@@ -283,15 +314,17 @@ export class MessageChanges {
 
 /** A message that a lookup has found. */
 interface Located extends Pick<FoundMessage, "where"> {
-  readonly message: Omit<MessageView, "entry" | "offset">;
-  /** Set if the message is in the dead-letter queue of the queue that the call names. */
-  readonly deadLetterQueue: QueueId | undefined;
+  readonly message: InspectedMessage["view"];
+  /** The queue that the call names, or its dead-letter queue. */
+  readonly store: string;
 }
 
 /** What a lookup has learned about the message of a command. */
 interface Known {
   /** Set if a later message of its slot may take its sequence number. */
   readonly origin?: { readonly queue: number; readonly sequence: number } | undefined;
+  /** Set for the retry of a dead letter whose row does not name its owner. */
+  readonly destination?: QueueId;
   readonly isParent?: boolean;
 }
 

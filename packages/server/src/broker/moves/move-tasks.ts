@@ -36,12 +36,28 @@ import type { QueueCalls } from "../calls/queue-calls.ts";
 import type { QueueLocation } from "../calls/queue-directory.ts";
 import { contentOfValues } from "../calls/request-ids.ts";
 import {
+  checkMatchesSelection,
+  isOfDeleted,
+  leftBy,
+  planOf,
+  routesOf,
+  supportsPlans,
+} from "../dead-letters/redrive.ts";
+import { resolveSelection, type SelectedLetters } from "../dead-letters/selection.ts";
+import {
   addDestinationName,
   DESTINATION_NAMES_ATTRIBUTE,
   findDestinationName,
 } from "./move-destinations.ts";
 import { findSubscribedQueues } from "./redriven-subscriptions.ts";
-import { formatUuid, isOfOtherSource, parseUuid, taskIdOf } from "./task-ids.ts";
+import {
+  DELETED_SOURCES,
+  formatUuid,
+  isOfOtherSource,
+  parseUuid,
+  scopeOf,
+  taskIdOf,
+} from "./task-ids.ts";
 
 type StartOptions = Parameters<Broker["startMoveTask"]>[2];
 
@@ -49,6 +65,11 @@ interface TaskCall {
   readonly context: CallContext;
   readonly queue: string;
 }
+
+/** The fields of the command that say which messages a task moves in one partition. */
+type TaskFilter = (
+  holder: Holder,
+) => Pick<StartMoveCommand, "source" | "subscribedQueues" | "plan">;
 
 interface NamedLocation extends QueueLocation {
   readonly name: string;
@@ -76,32 +97,61 @@ export class MoveTasks {
         "INTERNAL",
         "the call has no request id to use as the task id: please report this bug",
       );
+    const { selection } = options;
+    const selected = selection && (await resolveSelection(this.#calls, context, queue, selection));
+    const source = selection?.source ?? options.source;
+    const label = source ?? (selected && isOfDeleted(selected) ? DELETED_SOURCES : undefined);
     const mayBeShared = ownerOfManagedQueue(queue) === undefined;
-    const taskId = taskIdOf(requestId.hash, mayBeShared ? options.source : undefined);
+    const taskId = taskIdOf(requestId.hash, mayBeShared ? label : undefined);
     const target = await this.#target(context, options.destination);
-    const source = await this.#source(context, options.source);
-    const subscribedQueues = await findSubscribedQueues(this.#calls, context, queue, options);
+    const call = { context, queue };
+    const task = { taskId, destination: target?.queueId };
+    const filter = await this.#filterOf(call, task, options, selected);
     const started = this.#calls.onQueue(context, queue, async (location) => {
       const { queueId } = location;
+      // The store may have been recreated since the selection was resolved.
+      if (queueId !== (selected?.store.queueId ?? queueId)) throw queueNotFound(queue);
       await this.#calls.confirmPartitions(context, queue, location);
       if (target !== undefined)
         await this.#storeDestinationName(context, { queueId, queue }, target);
-      const { messagesPerSecond: perSecond } = options;
-      const command = {
-        requestId,
-        queueId,
-        taskId,
-        destination: target?.queueId,
-        perSecond,
-        source,
-        subscribedQueues,
-      };
+      const command = { requestId, queueId, perSecond: options.messagesPerSecond, ...task };
       if (location.partitions === undefined)
-        await this.#start({ context, queue }, location, command);
-      else await this.#startInPartitions({ context, queue }, location, command);
+        await this.#start(call, location, { ...command, ...filter(location) });
+      else await this.#startInPartitions(call, location, command, filter);
       return { taskId: formatUuid(taskId) };
     });
     return started.catch(ifAppliedToDeletedQueue({ taskId: formatUuid(taskId) }));
+  }
+
+  async #filterOf(
+    call: TaskCall,
+    { taskId, destination }: Pick<StartMoveCommand, "taskId" | "destination">,
+    options: StartOptions,
+    selected: SelectedLetters | undefined,
+  ): Promise<TaskFilter> {
+    const { context, queue } = call;
+    const withoutPlan = async (source: string | undefined): Promise<ReturnType<TaskFilter>> => ({
+      source: await this.#source(context, source),
+      subscribedQueues: await findSubscribedQueues(this.#calls, context, queue, {
+        ...options,
+        ...(source !== undefined && { source }),
+      }),
+    });
+    if (selected === undefined) {
+      const filter = await withoutPlan(options.source);
+      return () => filter;
+    }
+    const routes = routesOf(selected, destination, options);
+    if (supportsPlans(this.#calls)) return (holder) => ({ plan: planOf(selected, routes, holder) });
+    const isManaged = ownerOfManagedQueue(queue) !== undefined;
+    const filter = await withoutPlan(isManaged ? undefined : options.selection?.source);
+    // The retry of a call must complete the start of its task, whatever has arrived since.
+    const tasks = await this.#tasksOf(call, selected.store);
+    if (!tasks.some((each) => equalBytes(each.taskId, taskId))) {
+      const task = { destination, ...filter };
+      await checkMatchesSelection(this.#calls, context, { selected, routes }, task);
+    }
+    return () => filter;
   }
 
   #start(
@@ -124,6 +174,7 @@ export class MoveTasks {
     call: TaskCall,
     location: QueueLocation,
     command: StartMoveCommand,
+    filter: TaskFilter,
   ): Promise<void> {
     const { context, queue } = call;
     const isOther = ({ status, taskId }: MoveTaskView): boolean =>
@@ -137,7 +188,8 @@ export class MoveTasks {
     const shares = stocked > 1 ? Math.min(stocked, MOVE_SHARES_MAX) : undefined;
     const holders = holdersOf(location);
     for (const [at, holder] of holders.entries()) {
-      await this.#start(call, holder, { ...command, shares }).catch(async (error: unknown) => {
+      const own = { ...command, ...filter(holder), shares };
+      await this.#start(call, holder, own).catch(async (error: unknown) => {
         // After any other error the caller retries, which completes the start.
         if (
           KQueueyError.is(error) &&
@@ -311,6 +363,8 @@ export class MoveTasks {
       messagesPerSecond: task.perSecond,
       moved,
       ...(task.skipped !== undefined && { skipped: task.skipped }),
+      left: leftBy(task),
+      scope: scopeOf(task.taskId),
       toMove,
       startedAtMs,
     };

@@ -6,11 +6,15 @@
  *     8 bytes of the request id · 4 zero bytes · 4 bytes of the digest
  */
 import { equalBytes } from "@kqueuey/base";
+import type { MoveTask } from "../broker.ts";
 import { digestOf } from "../messages/digests.ts";
 
 const MARK_OFFSET = 8;
 const DIGEST_OFFSET = 12;
 const DIGEST_BYTES = 4;
+
+/** Takes the place of the source in the id of a task that moves only the dead letters of deleted sources. */
+export const DELETED_SOURCES = "";
 
 /** Derives the id of a task from the 16-byte request id of the call that starts it. */
 export function taskIdOf(requestId: Uint8Array, source: string | undefined): Uint8Array {
@@ -22,8 +26,13 @@ export function taskIdOf(requestId: Uint8Array, source: string | undefined): Uin
 
 /** Whether a task moves only the dead letters of a queue other than `source`. It is false without a `source`. */
 export function isOfOtherSource(taskId: Uint8Array, source: string | undefined): boolean {
-  const hasSource = taskId.subarray(MARK_OFFSET, DIGEST_OFFSET).every((byte) => byte === 0);
-  return hasSource && !equalBytes(taskId, taskIdOf(taskId, source));
+  return scopeOf(taskId) !== "all" && !equalBytes(taskId, taskIdOf(taskId, source));
+}
+
+/** Returns which messages of its queue a task moves. */
+export function scopeOf(taskId: Uint8Array): MoveTask["scope"] {
+  if (taskId.subarray(MARK_OFFSET, DIGEST_OFFSET).some((byte) => byte !== 0)) return "all";
+  return equalBytes(taskId, taskIdOf(taskId, DELETED_SOURCES)) ? "deleted_sources" : "source";
 }
 
 /** Formats 16 bytes as a UUID. */

@@ -51,6 +51,7 @@ import { partitionCountOf } from "../calls/holders.ts";
 import type { CommandOutcome, QueueCalls } from "../calls/queue-calls.ts";
 import type { QueueLocation } from "../calls/queue-directory.ts";
 import { contentOfValues } from "../calls/request-ids.ts";
+import { recordOfChoice } from "../dead-letters/chosen-attempts.ts";
 import {
   changePartitions,
   checkPartitionCount,
@@ -124,6 +125,8 @@ export class QueueAdmin {
       ...jobs,
     };
     const extra = new Map(Object.entries(options.extra).filter(([, text]) => text !== ""));
+    // An existing queue is compared only with `extra`, because it may have been created without this record.
+    const stored = new Map([...extra, ...recordOfChoice(options.attributes)]);
     const tags = new Map(Object.entries(options.tags));
     const catalogue = { group: METADATA_GROUP, queue: name };
     const reserving = new ByteWriter();
@@ -135,7 +138,7 @@ export class QueueAdmin {
       candidates,
       partitions,
       attributes,
-      extra,
+      extra: stored,
       tags,
     };
     encodeReserveQueue(reserving, {
@@ -162,7 +165,7 @@ export class QueueAdmin {
       name,
       resolveSelfReference(attributes, location),
     );
-    encodeCreateQueue(creating, { ...header, name, attributes: own, extra, tags });
+    encodeCreateQueue(creating, { ...header, name, attributes: own, extra: stored, tags });
     const made = await this.#calls.command(context, catalogue, creating.take());
     // The confirmation of a data group has already activated the name.
     if (group === METADATA_GROUP)
@@ -269,7 +272,7 @@ export class QueueAdmin {
     const changes = await toEngineChanges(this.#calls.directory, given, context.signal);
     const { partitioning, ...jobChanges } = await jobChangesOf(this.#calls, call, given);
     await checkRedriveAllowed(this.#calls.directory, name, changes, context.signal);
-    const extra = new Map<string, string | undefined>();
+    const extra = new Map<string, string | undefined>(recordOfChoice(options.attributes));
     for (const [key, text] of Object.entries(options.extra)) {
       extra.set(key, text === "" ? undefined : text);
     }

@@ -1,8 +1,9 @@
 /** Reads the facts by which a node judges its health. They are read only on request, so an idle node pays nothing. */
 import { getHeapStatistics } from "node:v8";
 import type { MonotonicMs } from "@kqueuey/base";
-import { isManagedQueue } from "@kqueuey/queue";
+import { queueId } from "@kqueuey/queue";
 import { METADATA_GROUP, type NodeEngine } from "@kqueuey/replica";
+import { tallyReplica } from "../../broker/dead-letters/statistics.ts";
 import { lastBackup } from "../../broker/settings/last-backup.ts";
 import { nodeClock } from "../../host/clock.ts";
 import { memoryLimits } from "../../host/memory.ts";
@@ -42,7 +43,7 @@ export interface MemoryFacts {
   /** The state of all replicas, and its budget. */
   readonly state: number;
   readonly stateLimit: number;
-  /** The part of the state that the messages in dead-letter queues take. */
+  /** The part of the state that dead letters take. */
   readonly deadLetters: number;
 }
 
@@ -143,16 +144,14 @@ function readMemory({ engine, edges, memoryBudgetBytes }: FactSources): MemoryFa
 export function readDeadLetterBytes(engine: NodeEngine): number {
   const catalogue = engine.replica(METADATA_GROUP)?.machine;
   if (catalogue === undefined) return 0;
-  const named = new Set([
-    ...catalogue.queueIds().map((id) => catalogue.attributes(id)?.deadLetter?.queueId),
-    ...catalogue.remoteQueues.deadLetterSources.keys(),
-    ...catalogue.subscriptions.deadLetterQueues(),
-  ]);
   let bytes = 0;
   for (const { machine } of engine.replicas()) {
-    for (const { publicId, backlog } of machine.meter.holders.values()) {
-      if (named.has(publicId) || isManagedQueue(catalogue.catalogueEntry(publicId)?.name ?? ""))
-        bytes += backlog;
+    for (const [id, { publicId, backlog }] of machine.meter.holders) {
+      const name = catalogue.catalogueEntry(publicId)?.name;
+      if (name === undefined) continue;
+      const { held, live } = tallyReplica(catalogue, machine, { id: queueId(id), name });
+      // The meter knows only whole queues, so the letters among live messages count with their share.
+      if (held > 0) bytes += Math.round((backlog * held) / (held + live));
     }
   }
   return bytes;

@@ -181,7 +181,7 @@ export const METRICS = {
   },
   kqueuey_queue_dead_letters: {
     type: "gauge",
-    help: "Number of messages in a dead-letter queue; absent for other queues (reported by the queue's leader only, also for the largest dead-letter queues).",
+    help: "Number of dead letters that the queue holds; absent unless it holds some or is a dead-letter queue (reported by the queue's leader only, also for the largest dead-letter queues).",
     labels: ["queue", "partition"],
   },
   kqueuey_queue_paused: {
@@ -338,7 +338,7 @@ export const METRICS = {
   },
   kqueuey_dead_letter_memory_bytes: {
     type: "gauge",
-    help: "Estimated memory of the messages in dead-letter queues on the node, which counts against that budget.",
+    help: "Estimated memory of the dead letters on the node, which counts against that budget.",
   },
   process_cpu_seconds_total: {
     type: "counter",

@@ -9,6 +9,7 @@ import { isManagedQueue, type QueueId, type QueueMachine, type QueueStats } from
 import type { NodeEngine, Replica } from "@kqueuey/replica";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { forEachInBatches } from "../../broker/batches.ts";
+import { tallyReplica } from "../../broker/dead-letters/statistics.ts";
 import { nodeHost } from "../../host/node-host.ts";
 import { findMessagesInTransit } from "../messages-in-transit.ts";
 import type { MetricName } from "./catalogue.ts";
@@ -56,6 +57,8 @@ interface QueueContext {
   readonly paused: ReadonlySet<QueueId>;
   /** The ids of the queues that are the dead-letter queue of another queue or of a subscription. */
   readonly deadLetterQueues: ReadonlySet<number>;
+  /** The number of dead letters in each queue or partition that has any. */
+  readonly heldLetters: ReadonlyMap<QueueStats, number>;
   /** The number of expired messages by queue id. */
   readonly expired: ReadonlyMap<number, number>;
   readonly remote: RemoteQueues;
@@ -101,6 +104,7 @@ export async function addLedQueueMetrics(
   const groupOf = new Map<QueueId, LedGroup>();
   const paused = new Set<QueueId>();
   const stalled = new Map<QueueStats, number>();
+  const heldLetters = new Map<QueueStats, number>();
   for (const replica of led) {
     const { machine } = replica;
     const found = replica === catalogue ? own : await readLoads(machine);
@@ -110,6 +114,8 @@ export async function addLedQueueMetrics(
       if (replica !== catalogue && !isCurrent(load)) return;
       loads.push(load);
       groupOf.set(load.id, group);
+      const held = sizeOf(load) === 0 ? 0 : tallyReplica(catalogue.machine, machine, load).held;
+      if (held > 0) heldLetters.set(load, held);
       // A waiting parent counts as a delayed message.
       const parents = load.delayed === 0 ? 0 : (machine.jobs.counts(load.id)?.stalledParents ?? 0);
       if (parents > 0) stalled.set(load, parents);
@@ -126,7 +132,7 @@ export async function addLedQueueMetrics(
   const expiries = led.map(({ machine }) => machine.expiries().filter(({ id }) => groupOf.has(id)));
   const expired = new Map(expiries.flat().map(({ id, count }) => [id, count]));
   await yieldToEventLoop();
-  const context = { groupOf, paused, deadLetterQueues, expired, remote };
+  const context = { groupOf, paused, deadLetterQueues, heldLetters, expired, remote };
   const reported = await selectQueues(loads, selection, context);
   // A queue whose messages have expired may be empty, so this counter is not limited to the largest queues.
   const reportedNames = new Set(reported.map(({ name }) => name));
@@ -136,16 +142,21 @@ export async function addLedQueueMetrics(
   }
   await yieldToEventLoop();
   // A few dead letters must raise their alert even if many other queues are larger.
-  const holdsDeadLetters = (load: QueueStats): boolean =>
-    sizeOf(load) > 0 && deadLetterQueues.has(load.parent ?? load.id);
-  for (const load of busiest(loads.filter(holdsDeadLetters), selection.queuesMax)) {
-    if (!reportedNames.has(load.name))
-      exposition.add("kqueuey_queue_dead_letters", sizeOf(load), labelsOf(load, remote));
+  for (const load of busiest([...heldLetters.keys()], selection.queuesMax)) {
+    if (!reportedNames.has(load.name)) addHeldLetters(exposition, load, context);
   }
   for (let at = 0; at < reported.length; at += QUEUES_PER_BATCH) {
     await yieldToEventLoop();
     addQueueMetrics(exposition, reported.slice(at, at + QUEUES_PER_BATCH), context);
   }
+}
+
+function addHeldLetters(
+  exposition: Exposition,
+  load: QueueStats,
+  { heldLetters, remote }: QueueContext,
+): void {
+  exposition.add("kqueuey_queue_dead_letters", heldLetters.get(load) ?? 0, labelsOf(load, remote));
 }
 
 function addTotals(exposition: Exposition, loads: readonly QueueStats[]): void {
@@ -254,8 +265,9 @@ function yieldToEventLoop(): Promise<void> {
 function addQueueMetrics(
   exposition: Exposition,
   loads: readonly QueueStats[],
-  { groupOf, paused, deadLetterQueues, expired, remote }: QueueContext,
+  context: QueueContext,
 ): void {
+  const { groupOf, paused, deadLetterQueues, heldLetters, expired, remote } = context;
   const queues = loads.map((load) => {
     const { replica, machine, nowMs } = must(groupOf.get(load.id), "a reported queue has a group");
     const partition = remote.partitions.get(load.id);
@@ -289,9 +301,8 @@ function addQueueMetrics(
     for (const state of STATES) {
       messages.push(`kqueuey_queue_messages{${label},state="${LABELS[state]}"} ${load[state]}`);
     }
-    if (deadLetterQueues.has(load.parent ?? load.id)) {
-      exposition.add("kqueuey_queue_dead_letters", sizeOf(load), labelsOf(load, remote));
-    }
+    if (heldLetters.has(load) || deadLetterQueues.has(load.parent ?? load.id))
+      addHeldLetters(exposition, load, context);
   }
   exposition.addLines("kqueuey_queue_messages", messages);
   exposition.addLines("kqueuey_queue_runnable_jobs", jobs);

@@ -1,0 +1,120 @@
+/** Tests that a selection of dead letters reveals and changes only what the caller's rights cover. */
+import type { JsonObject } from "@bufbuild/protobuf";
+import { authorizationOf } from "@kqueuey/contract";
+import { expect, onTestFinished, test } from "vitest";
+import { DeadLetterBench } from "../dead-letter-bench.ts";
+import { context } from "../partition-bench.ts";
+import { pathOf } from "./api-calls.ts";
+import { startGuardedNode } from "./guarded-node.ts";
+
+const DENIED = { code: "permission_denied" };
+
+/** The queues `own` and `secret` each have a letter in the store `own-failed`. */
+async function open() {
+  const node = await startGuardedNode();
+  onTestFinished(() => node[Symbol.asyncDispose]());
+  const bench = new DeadLetterBench(node.cluster);
+  await bench.share("own-failed", ["own", "secret"]);
+  await bench.kill("own", ["mine"]);
+  const [secretId = ""] = await bench.kill("secret", ["theirs"]);
+  let keys = 0;
+  const withRights = async (...rights: string[]) => {
+    const key = await node.keys.create(`key${keys++}`, rights, "test");
+    return async (method: string, body: JsonObject): Promise<JsonObject> => {
+      const response = await fetch(node.url + pathOf(method), {
+        method: "POST",
+        headers: { "content-type": "application/json", authorization: authorizationOf(key) },
+        body: JSON.stringify(body),
+      });
+      return Object(await response.json());
+    };
+  };
+  const select = async (request: { source: string } | { store: string }): Promise<JsonObject> => {
+    const { store, source, token } = await bench.select(request);
+    return { store, token, ...(source !== undefined && { source }) };
+  };
+  return { node, bench, secretId, withRights, select };
+}
+
+test("a description names only visible sources, and needs a right on the store", async () => {
+  const { withRights } = await open();
+  const tenant = await withRights("watch:own*");
+  const held = await tenant("DescribeDeadLetters", { queue: "own-failed" });
+  expect(held).toMatchObject({ count: 2, sources: [{ kind: "hidden" }, { source: "own" }] });
+  const refusal = await tenant("DescribeDeadLetters", { queue: "own-failed", isForPurge: true });
+  expect(refusal).toMatchObject({ code: "invalid_argument" });
+  const health = await tenant("GetQueueHealth", {});
+  expect(JSON.stringify([held, refusal, health])).not.toContain("secret");
+  for (const source of ["secret", "missing"])
+    expect(await tenant("DescribeDeadLetters", { source, store: "own-failed" })).toMatchObject(
+      DENIED,
+    );
+
+  const withoutStore = await withRights("watch:own");
+  expect(await withoutStore("DescribeDeadLetters", { queue: "own" })).toMatchObject(DENIED);
+  expect(await withoutStore("ListQueueStats", { queues: ["own"] })).toMatchObject({
+    queues: [{ deadLetters: 0, hasExactDeadLetters: false }],
+  });
+});
+
+test("a selection grants no right on its store", async () => {
+  const { withRights, select, secretId, bench } = await open();
+  const selection = await select({ store: "own-failed" });
+  const call = await withRights("manage:own", "receive:own", "watch:own-failed");
+  for (const method of ["PeekMessages", "StartMoveTask", "DeleteDeadLetters"])
+    expect(await call(method, { selection })).toMatchObject(DENIED);
+  for (const method of ["CancelMessage", "RetryMessage"])
+    expect(await call(method, { selection, messageId: secretId })).toMatchObject(DENIED);
+  expect(await bench.stored("own-failed")).toHaveLength(2);
+});
+
+test.each(["manage", "receive"])(
+  "the right %s allows a deletion, which is audited",
+  async (right) => {
+    const { node, withRights, select } = await open();
+    const call = await withRights(`${right}:own-failed`);
+    const selection = await select({ source: "own" });
+    expect(await call("DeleteDeadLetters", { selection })).toEqual({ deleted: 1, left: [] });
+    expect(node.lines.filter((line) => line.includes("deleteDeadLetters"))).toEqual([
+      expect.stringMatching(/"own-failed".*"source":"own"/),
+    ]);
+  },
+);
+
+test("a redrive leaves the letters whose source denies the caller's sends", async () => {
+  const { bench, withRights, select, secretId } = await open();
+  const Statement = { Effect: "Deny", Principal: "*", Action: "sqs:SendMessage" };
+  const changes = { attributes: {}, extra: { Policy: JSON.stringify({ Statement }) } };
+  await bench.run((api) => api.setQueueAttributes(context(), "secret", changes));
+  const call = await withRights("manage:own*");
+  const selection = await select({ store: "own-failed" });
+  const single = await call("RetryMessage", { selection, messageId: secretId });
+  expect(single).toMatchObject(DENIED);
+  expect(JSON.stringify(single)).not.toContain("secret");
+  expect(await call("StartMoveTask", { selection, destination: "secret" })).toMatchObject(DENIED);
+  await call("StartMoveTask", { selection });
+  bench.awaitTransfers();
+  expect(await call("ListMoveTasks", { queue: "own-failed" })).toMatchObject({
+    tasks: [{ status: "completed", moved: "1", left: [{ reason: "not_allowed", count: "1" }] }],
+  });
+  expect(await bench.stored("own-failed")).toEqual(["theirs"]);
+});
+
+test("a copy returns to its subscribed queue only if the caller may send to it", async () => {
+  const { bench, withRights, select } = await open();
+  await bench.createTopic("t");
+  await bench.subscribe("t", "subscriber", { deadLetterQueue: "own-failed" });
+  await bench.publishEach("t", ["copy"]);
+  bench.awaitTransfers();
+  await bench.create("subscriber");
+  const { messages } = await bench.call("peekMessages", { queue: "own-failed", search: "copy" });
+  const messageId = messages[0]?.messageId ?? "";
+  const selection = await select({ store: "own-failed" });
+  const call = await withRights("manage:own*");
+  expect(await call("RetryMessage", { selection, messageId })).toMatchObject(DENIED);
+  await call("StartMoveTask", { selection });
+  bench.awaitTransfers();
+  expect(await bench.stored("own-failed")).toEqual(["copy"]);
+  const sender = await withRights("manage:own*", "send:subscriber");
+  expect(await sender("RetryMessage", { selection, messageId })).toEqual({ outcome: "retried" });
+});
