@@ -4,12 +4,12 @@ import { expect } from "vitest";
 import { encodeReportRoom } from "../src/format/transfers/transfer-commands.ts";
 import {
   type MoveTaskView,
-  type PeekOptions,
   type QueueAttributeChanges,
   queueId,
   type RecordedSource,
   type RedrivePlan,
 } from "../src/index.ts";
+import type { PeekOptions } from "../src/views/messages/peek-view.ts";
 import type { TestLease } from "./commands.ts";
 import { applyEntry, entryOf, type PlainOutcome, resumed } from "./driver.ts";
 import { encoded } from "./group-commands.ts";

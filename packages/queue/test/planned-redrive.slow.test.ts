@@ -7,6 +7,7 @@ import {
   queueId,
   type RedrivePlan,
   type Route,
+  SELECTED_SOURCES_MAX,
   sumLeft,
   validateCommand,
 } from "../src/index.ts";
@@ -180,4 +181,13 @@ test("a plan with a source filter or a source without an id, and a cancellation 
     false,
     false,
   ]);
+});
+
+test("a plan with the maximum number of routes is applied and checkpointed", () => {
+  const driver = new LetterDriver();
+  driver.deadLetter(1, 1);
+  const sources = Array.from({ length: SELECTED_SOURCES_MAX }, (_, at) => at + 1);
+  driver.redrive({ routes: sources.map((id) => route(id, queueId(2))) });
+  driver.step();
+  expect([driver.task?.status, driver.depth(2)]).toEqual(["completed", [1, 0, 0]]);
 });

@@ -40,7 +40,7 @@ export function putOutbox(
   releaseJob(core, page, position);
   if (job !== undefined) attachJob(core, page, position, job);
   if (queue.fifo !== undefined) unlink(core, page, position);
-  if (purpose !== "move") tallySource(page, position, -1);
+  if (queue.sources !== undefined && purpose !== "move") tallySource(page, position, -1);
   page.setVisibleAt(position, core.now);
   countFlow(core.flowTallies, queue, target, sizeOfClass(page.sizeClass(position)));
   enterLane(core, { page, position }, target, PURPOSES.indexOf(purpose) * 2);
@@ -150,7 +150,7 @@ function leaveOutbox(core: Core, message: Located): void {
   lane.remove(sequence);
   queue.outbox -= 1;
   if (lane.moves?.delete(sequence) === true) queue.outboxMoves -= 1;
-  else tallySource(page, position, 1);
+  else if (page.origin !== undefined) tallySource(page, position, 1);
   if (lane.length === 0) closeLane(core, queue, lane);
 }
 

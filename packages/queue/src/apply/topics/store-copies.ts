@@ -109,7 +109,7 @@ function store(core: Core, queue: QueueState, row: CopyRow, published: Measured)
   if (hasEnvelope) setNotification(page, position, row);
   else if (subscription !== 0)
     setNotification(page, position, { subscription, distance: NO_ENVELOPE });
-  tallySource(page, position, 1);
+  if (subscription !== 0 || row.source !== 0) tallySource(page, position, 1);
   if (row.failure !== "") storeFailure(core, page, position, row.failure);
   if (queue.fifo !== undefined) joinGroup(core.pool, page, position, groupKey ?? NO_GROUP_KEY);
   else if (groupKey !== undefined) joinTenant(core, page, position, groupKey);
