@@ -5,12 +5,8 @@
 import { authorizationOf, isRecord, RELAXED_LIMITS } from "@kqueuey/contract";
 import { Admin } from "./admin/admin.ts";
 import { ATTRIBUTE_NAMES, checkAttributes } from "./admin/attributes.ts";
-import {
-  cancelRedrive,
-  listRedrives,
-  purgeDeadLetters,
-  redrive,
-} from "./admin/dead-letter-admin.ts";
+import { DeadLetterCalls } from "./admin/dead-letter-calls.ts";
+import { checkTarget, isSelection } from "./admin/dead-letter-targets.ts";
 import { ensureQueue } from "./admin/ensure-queue.ts";
 import { Inspector } from "./admin/inspect.ts";
 import { exportMessages, lockExport, removeMessages } from "./admin/message-exports.ts";
@@ -22,6 +18,11 @@ import type {
   WithDeadLetterQueue,
 } from "./api/attribute-types.ts";
 import type { ClientOptions, ClusterClient } from "./api/client-types.ts";
+import type {
+  DeadLetterDescription,
+  DeadLetterSelection,
+  PurgedDeadLetters,
+} from "./api/dead-letter-types.ts";
 import type {
   ExportedPage,
   ExportOptions,
@@ -181,6 +182,7 @@ class PooledClient implements ClusterClient {
   readonly #ids: RequestIds;
   readonly #admin: Admin;
   readonly #inspector: Inspector;
+  readonly #deadLetters: DeadLetterCalls;
   readonly #renewalThread: RenewalThread | undefined;
   readonly #queueDeps: QueueDeps;
   readonly #queues = new HandleCache(
@@ -243,6 +245,7 @@ class PooledClient implements ClusterClient {
     this.#ids = new RequestIds(transport);
     this.#admin = new Admin(this.#rpc, this.#ids);
     this.#inspector = new Inspector(this.#admin);
+    this.#deadLetters = new DeadLetterCalls(this.#admin);
     const queue = (name: string): ClientQueue => this.#queues.get(name);
     this.#fanOuts = new FanOuts({ admin: this.#admin, timers: transport.timers, queue });
     this.#topicAdmin = new TopicAdmin(this.#admin, this.#ids);
@@ -342,8 +345,8 @@ class PooledClient implements ClusterClient {
     return { changed: await this.#admin.pauseQueue(checkQueueName(name), false, options) };
   }
 
-  peekMessages(name: string, options: PeekOptions = {}): Promise<PeekedPage> {
-    return this.#inspector.peekMessages(name, options);
+  peekMessages(from: string | DeadLetterSelection, options: PeekOptions = {}): Promise<PeekedPage> {
+    return this.#inspector.peekMessages(from, options);
   }
 
   explainMessage(name: string, messageId: string, options: CallOptions = {}): Promise<Explanation> {
@@ -395,27 +398,41 @@ class PooledClient implements ClusterClient {
     return this.#inspector.queueHistory(options);
   }
 
-  async redrive(name: string, given: RedriveOptions = {}): Promise<{ readonly taskId: string }> {
-    return redrive(this.#admin, checkQueueName(name), checkOptions("redrive", given, REDRIVE));
+  async describeDeadLetters(
+    named: unknown,
+    given: CallOptions = {},
+  ): Promise<DeadLetterDescription> {
+    const options = checkOptions("describeDeadLetters", given, CALL_RULES);
+    const target = checkTarget(named);
+    if (isSelection(target))
+      throw invalidValue("the target", named, "a queue name, { source } or { store }");
+    return this.#deadLetters.describe(target, options);
   }
 
-  async listRedrives(name: string, given: CallOptions = {}): Promise<readonly MoveTask[]> {
+  async redrive(target: unknown, given: RedriveOptions = {}): Promise<{ taskId: string }> {
+    const options = checkOptions("redrive", given, REDRIVE);
+    const { taskId } = await this.#deadLetters.redrive(checkTarget(target), options);
+    return { taskId };
+  }
+
+  async listRedrives(target: unknown, given: CallOptions = {}): Promise<readonly MoveTask[]> {
     const options = checkOptions("listRedrives", given, CALL_RULES);
-    return listRedrives(this.#admin, checkQueueName(name), options);
+    return this.#deadLetters.listRedrives(checkTarget(target), options);
   }
 
   async cancelRedrive(
-    name: string,
+    target: unknown,
     taskId: string,
     given: CallOptions = {},
   ): Promise<{ readonly moved: number }> {
     const options = checkOptions("cancelRedrive", given, CALL_RULES);
-    return cancelRedrive(this.#admin, checkQueueName(name), taskId, options);
+    const { moved } = await this.#deadLetters.cancelRedrive(checkTarget(target), taskId, options);
+    return { moved };
   }
 
-  async purgeDeadLetters(name: string, given: CallOptions = {}): Promise<{ deleted: number }> {
+  async purgeDeadLetters(target: unknown, given: CallOptions = {}): Promise<PurgedDeadLetters> {
     const options = checkOptions("purgeDeadLetters", given, CALL_RULES);
-    return purgeDeadLetters(this.#admin, this.#ids, checkQueueName(name), options);
+    return this.#deadLetters.purge(checkTarget(target), options);
   }
 
   get [MOVE_TASKS](): MoveTasks {

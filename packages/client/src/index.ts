@@ -47,6 +47,15 @@ export type {
   ClusterClient,
 } from "./api/client-types.ts";
 export type {
+  DeadLetterCount,
+  DeadLetterDescription,
+  DeadLetterFilter,
+  DeadLetterSelection,
+  DeadLetterTarget,
+  LeftMessages,
+  PurgedDeadLetters,
+} from "./api/dead-letter-types.ts";
+export type {
   ExportedMessage,
   ExportedPage,
   ExportOptions,

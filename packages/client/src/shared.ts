@@ -11,7 +11,6 @@ export {
 export { describeChildCounts, describeFailedChildren } from "./admin/child-progress.ts";
 export { type ClusterReader, readSubscriptions } from "./admin/cluster-reader.ts";
 export {
-  type Amount,
   amountIn,
   countDeadLetters,
   type DeadLetterLocation,
@@ -25,6 +24,7 @@ export {
 export { groupByReason, type ReasonGroup } from "./admin/failure-reasons.ts";
 export { describeLeftMessages } from "./admin/left-messages.ts";
 export {
+  type Amount,
   describeRemoval,
   describeRetentionChange,
   formatAmount,

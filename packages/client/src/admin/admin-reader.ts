@@ -10,6 +10,11 @@ import { adminOf } from "./move-tasks.ts";
 export function adminReader(admin: Admin, options: CallOptions): ClusterReader {
   return {
     describeQueue: (request) => admin.exchange("describeQueue", request, options),
+    describeDeadLetters: (request) =>
+      admin.exchange("describeDeadLetters", request, options, {
+        queue: request.queue || request.store || request.source || "",
+        newFeature: "selections of dead letters",
+      }),
     listQueues: (request) => admin.exchange("listQueues", request, options),
     listQueueStats: (request) => admin.exchange("listQueueStats", request, options),
     peekMessages: (request) => admin.exchange("peekMessages", request, options),

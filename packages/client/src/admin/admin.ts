@@ -12,6 +12,7 @@ import {
   withScopeAdvice,
 } from "@kqueuey/contract";
 import type { QueueAttributeChanges } from "../api/attribute-types.ts";
+import type { DeadLetterSelection } from "../api/dead-letter-types.ts";
 import type { MoveTask, MoveTaskStatus, RedriveOptions } from "../api/move-task-types.ts";
 import type {
   CreateQueueOptions,
@@ -25,8 +26,8 @@ import type { CallOptions } from "../api/types.ts";
 import { type CallOverrides, type ProtobufMethod, protobufCall } from "../rpc/protobuf-call.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
-import { invalidValue } from "../validation/arguments.ts";
 import { attributesMessage, attributesOf, newAttributesMessage } from "./attributes.ts";
+import { overridesFor } from "./dead-letter-targets.ts";
 import { jobCountsOf } from "./job-details.ts";
 
 const SCOPE_ADVICE =
@@ -150,16 +151,19 @@ export class Admin {
     return result.changed;
   }
 
+  /** Starts a task on the selected dead letters, or on all messages of a queue that came from `source`. */
   async startMoveTask(
-    queue: string,
+    from: string | DeadLetterSelection,
     options: RedriveOptions = {},
     source?: string,
   ): Promise<{ taskId: string }> {
     const { destination, messagesPerSecond } = options;
+    const messages = typeof from === "string" ? { queue: from, source } : { selection: from };
     const { taskId } = await this.exchange(
       "startMoveTask",
-      { queue, source, destination, messagesPerSecond, requestId: this.#ids.next() },
+      { destination, messagesPerSecond, requestId: this.#ids.next(), ...messages },
       options,
+      typeof from === "string" ? {} : overridesFor(from),
     );
     return { taskId };
   }
@@ -179,8 +183,6 @@ export class Admin {
     options: CallOptions = {},
     source?: string,
   ): Promise<{ moved: number }> {
-    if (typeof taskId !== "string")
-      throw invalidValue("taskId", taskId, "a string: the id that redrive returned");
     const { moved } = await this.exchange(
       "cancelMoveTask",
       { queue, taskId, source, requestId: this.#ids.next() },
@@ -224,6 +226,11 @@ export class Admin {
     };
   }
 
+  /** Returns the id for one request that changes something. */
+  nextRequestId(): string {
+    return this.#ids.next();
+  }
+
   /** Executes one call with the generated protobuf codec. */
   exchange<M extends ProtobufMethod>(
     method: M,
@@ -256,7 +263,10 @@ const MOVE_TASK_STATUSES: readonly MoveTaskStatus[] = [
 ];
 
 function moveTaskOf(message: MoveTaskMessage): MoveTask {
-  const { taskId, failure, destination, messagesPerSecond } = message;
+  const { taskId, failure, destination, messagesPerSecond, skipped } = message;
+  // A node of release 2.0.0 reports only the messages that it has skipped because of their slots.
+  const left =
+    message.left.length === 0 && skipped > 0n ? [{ reason: "slot", count: skipped }] : message.left;
   return {
     taskId,
     // An unknown status from a newer server must not be reported as "running".
@@ -265,7 +275,10 @@ function moveTaskOf(message: MoveTaskMessage): MoveTask {
     destination,
     messagesPerSecond,
     moved: Number(message.moved),
-    ...(message.skipped > 0n && { skipped: Number(message.skipped) }),
+    ...(skipped > 0n && { skipped: Number(skipped) }),
+    ...(left.length > 0 && {
+      left: left.map(({ reason, count }) => ({ reason, count: Number(count) })),
+    }),
     toMove: Number(message.toMove),
     startedAtMs: Number(message.startedAtMs),
   };

@@ -13,6 +13,7 @@ import {
 
 type ReadMethod =
   | "describeQueue"
+  | "describeDeadLetters"
   | "listQueues"
   | "listQueueStats"
   | "peekMessages"
@@ -27,7 +28,7 @@ export type ClusterReader = {
   readonly codeOf: (error: unknown) => string | undefined;
 };
 
-/** How many messages a count reads by default. The cluster has no index by age or by source. */
+/** How many messages a count reads by default. The cluster has no index by age. */
 const SCANNED_MESSAGES_MAX = 5_000;
 const PAGE_SIZE = RELAXED_LIMITS.peekMessages.max;
 
@@ -38,7 +39,7 @@ export interface Scan {
   readonly unread: number;
 }
 
-/** Reads at most `messagesMax` messages of a queue that has `size` messages. It leaves out those that are leaving. */
+/** Reads the oldest messages of a queue that has `size` messages. It leaves out those that are leaving. */
 export async function scanQueue(
   reader: ClusterReader,
   { queue, size }: { readonly queue: string; readonly size: number },

@@ -16,6 +16,7 @@ import {
   scanQueue,
   sizeOf,
 } from "./cluster-reader.ts";
+import type { Amount } from "./removals.ts";
 
 /** Where some dead letters are. */
 export interface DeadLetterLocation {
@@ -23,12 +24,6 @@ export interface DeadLetterLocation {
   readonly store: string;
   /** The queue whose dead letters are meant. If it is absent, all dead letters in the store are meant. */
   readonly source?: string;
-}
-
-/** A number of things. If it is not exact, it is an upper bound. */
-export interface Amount {
-  readonly count: number;
-  readonly isExact: boolean;
 }
 
 /** The dead letters in one store, by their source. */

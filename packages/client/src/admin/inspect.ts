@@ -7,6 +7,7 @@ import {
   RELAXED_LIMITS,
   type QueueStats as StatsMessage,
 } from "@kqueuey/contract";
+import type { DeadLetterSelection } from "../api/dead-letter-types.ts";
 import type { FindOptions, FoundPage } from "../api/find-types.ts";
 import type {
   Explanation,
@@ -27,11 +28,13 @@ import {
   checkOptions,
   checkQueueName,
   integerInRange,
+  invalidValue,
   isString,
   oneOf,
   type RulesOf,
 } from "../validation/arguments.ts";
 import type { Admin } from "./admin.ts";
+import { checkTarget, isSelection, overridesFor } from "./dead-letter-targets.ts";
 import { childCountsOf, jobDetailsOf } from "./job-details.ts";
 import { jobHolderOf, listedWorkerOf, queueWorkOf } from "./worker-lists.ts";
 
@@ -90,25 +93,31 @@ export class Inspector {
     this.#admin = admin;
   }
 
-  async peekMessages(name: string, given: PeekOptions): Promise<PeekedPage> {
+  async peekMessages(from: string | DeadLetterSelection, given: PeekOptions): Promise<PeekedPage> {
     const options = checkOptions("peekMessages", given, PEEK);
-    const queue = checkQueueName(name);
+    const target = checkTarget(from);
+    if (typeof target !== "string" && !isSelection(target))
+      throw invalidValue("the queue", from, "a name, or the selection from describeDeadLetters");
+    if (isSelection(target) && !["all", "dead"].includes(options.state ?? "all"))
+      throw invalidValue("state", options.state, '"all" or "dead" for selected dead letters');
     const { search = "", after = 0, limit = 0, bodyBytes, cursor } = options;
     const sinceMs = options.sinceMs === undefined ? undefined : BigInt(options.sinceMs);
     const state = options.state ?? (search === "" ? "next" : "all");
     const response = await this.#admin.exchange(
       "peekMessages",
       {
-        queue,
-        state: API_STATES.get(state) ?? state,
         search,
         after: BigInt(after),
         limit,
         bodyBytes,
         cursor,
         sinceMs,
+        ...(isSelection(target)
+          ? { selection: target }
+          : { queue: target, state: API_STATES.get(state) ?? state }),
       },
       options,
+      isSelection(target) ? overridesFor(target) : {},
     );
     const { nextAfter, follow, partlySearched } = response;
     return {
@@ -268,6 +277,8 @@ function statsOf(stats: StatsMessage | undefined): QueueStats {
     ...(stats?.isAuditQueue ? { isAuditQueue: true } : {}),
     ...(stats?.stalledParents ? { stalledParents: stats.stalledParents } : {}),
     ...(deadLetters === 0 ? {} : { deadLetters }),
+    ...(deadLetters > 0 && !stats?.hasExactDeadLetters ? { mayHaveFewerDeadLetters: true } : {}),
+    ...(stats?.heldDeadLetters ? { heldDeadLetters: stats.heldDeadLetters } : {}),
     ...(workers === 0 ? {} : { workers }),
     ...(limitedBy === "" ? {} : { limitedBy }),
   };
@@ -303,6 +314,7 @@ function peekedOf(message: PeekedMessageMessage): PeekedMessage {
     groupId,
     deduplicationId,
     deadLetterSource,
+    ...(message.isDeadLetter && { isDeadLetter: true }),
     isLost,
     lastError: lastFailure,
     ...(message.publishId !== undefined && { publishId: message.publishId }),

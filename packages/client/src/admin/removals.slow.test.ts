@@ -31,22 +31,18 @@ async function startWithBacklog() {
   return { ...cluster, topic };
 }
 
-test.each([
-  [{}, ""],
-  [{ attempts: null }, ""],
-  [
-    { deadLetter: { queue: "other", maximumReceives: 1 } },
-    " Its dead letters in other are kept, but cannot return to it.",
-  ],
-])("after the change %j, a deletion counts dead letters and schedules", async (change, rest) => {
-  const cluster = await start({ attempts: 1 });
-  const { client, queue, describe } = cluster;
-  await deadLetter(cluster, "q", ["a", "b"]);
-  await queue.putSchedule("nightly", { cron: "0 3 1 1 *", message: "run" });
-  await client.setQueueAttributes("q", change);
-  expect(await describe(DELETE)).toBe(`Deletes 0 messages, 2 dead letters and 1 schedule.${rest}`);
-  expect(await describe(PURGE)).toBe("Deletes 0 messages. Keeps 2 dead letters and 1 schedule.");
-});
+test.each([{}, { attempts: null }, { deadLetter: { queue: "other", maximumReceives: 1 } }])(
+  "after the change %j, a deletion counts dead letters and schedules",
+  async (change) => {
+    const cluster = await start({ attempts: 1 });
+    const { client, queue, describe } = cluster;
+    await deadLetter(cluster, "q", ["a", "b"]);
+    await queue.putSchedule("nightly", { cron: "0 3 1 1 *", message: "run" });
+    await client.setQueueAttributes("q", change);
+    expect(await describe(DELETE)).toBe("Deletes 0 messages, 2 dead letters and 1 schedule.");
+    expect(await describe(PURGE)).toBe("Deletes 0 messages. Keeps 2 dead letters and 1 schedule.");
+  },
+);
 
 test("a purge points out running jobs, the history and the dead letters of other queues", async () => {
   const cluster = await start({
@@ -54,12 +50,18 @@ test("a purge points out running jobs, the history and the dead letters of other
     historyMs: 60_000,
   });
   const { queue, describe } = cluster;
+  await cluster.client.queue("other").send("live");
   await deadLetter(cluster, "q", ["a"]);
   await queue.sendBatch(["b", "c"]);
   await queue.receive({ maxMessages: 1 });
-  expect(await describe(PURGE)).toBe("Deletes 2 messages (including 1 in flight) and the history.");
+  expect(await describe(PURGE)).toBe(
+    "Deletes 2 messages (including 1 in flight) and the history. Keeps 1 dead letter in other.",
+  );
+  expect(await describe(DELETE)).toContain(
+    "Keeps 1 dead letter in other, which can then be redriven only to a destination.",
+  );
   expect(await describe({ ...PURGE, queue: "other" })).toBe(
-    "Deletes 1 message (including the dead letters of other queues).",
+    "Deletes 2 messages (including 1 dead letter of other queues).",
   );
 });
 

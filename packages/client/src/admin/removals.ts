@@ -3,6 +3,7 @@
  * A number is never too low at the time of the count: it is exact, marked as an upper bound, or said to be unknown.
  */
 import {
+  type DescribeDeadLettersResponse,
   type DescribeQueueResponse,
   type ErrorCode,
   formatCount,
@@ -20,7 +21,12 @@ import {
   scanQueue,
   sizeOf,
 } from "./cluster-reader.ts";
-import { type Amount, startsWithDeadLetter } from "./dead-letter-location.ts";
+
+/** A number of things. If it is not exact, it is an upper bound. */
+export interface Amount {
+  readonly count: number;
+  readonly isExact: boolean;
+}
 
 /** An action that always removes something. */
 export type Removal =
@@ -115,10 +121,10 @@ async function describeQueueDeletion(reader: ClusterReader, queue: string): Prom
   const copies = await copiesOfDeletedQueue(reader, description);
   const subscriptions = topics?.subscriptions ?? 0;
   const store = attributes?.deadLetter?.queue ?? queue;
-  const isStoreNamed = store !== queue && ownerOfManagedQueue(store) === undefined;
   // Messages in transit outlive their source, but some may be on their way to the managed queue, which is deleted too.
   const arriving = ownerOfManagedQueue(store) === queue ? (description.inTransit?.count ?? 0) : 0;
   const letters = (await countManaged(reader, queue)) + arriving;
+  const kept = await lettersInNamedStores(reader, description);
   return sentences([
     listed("Deletes", [
       await messagesOf(reader, description),
@@ -128,7 +134,7 @@ async function describeQueueDeletion(reader: ClusterReader, queue: string): Prom
       deletedCopies(copies.deleted),
       hasHistory(description) && "the history",
     ]),
-    isStoreNamed && `Its dead letters in ${store} are kept, but cannot return to it.`,
+    ...kept.map((part) => `Keeps ${part}, which can then be redriven only to a destination.`),
     subscriptions > 0 &&
       `Breaks ${formatAmount(subscriptions, "subscription")}: unsubscribe the queue, or its undeliverable copies can eventually stop the topic.`,
     listed("Keeps", [unlessZero(copies.kept, COPY)]),
@@ -145,6 +151,7 @@ async function describePurge(reader: ClusterReader, queue: string): Promise<stri
     ]),
     listed("Keeps", [
       unlessZero(await countManaged(reader, queue), "dead letter"),
+      ...(await lettersInNamedStores(reader, description)),
       unlessZero(jobs?.schedules, "schedule"),
       unlessZero(topics?.waiting?.count, COPY),
     ]),
@@ -207,16 +214,44 @@ async function messagesOf(
 ): Promise<string> {
   const { queue, inFlight } = description;
   const size = sizeOf(description);
-  const isStore =
-    size > 0 &&
-    ownerOfManagedQueue(queue) === undefined &&
-    (await startsWithDeadLetter(reader, queue).catch(ignoring(reader, "ACCESS_DENIED")));
+  const mayBeStore = size > 0 && ownerOfManagedQueue(queue) === undefined;
+  const held = mayBeStore ? await countLetters(reader, { store: queue }) : undefined;
+  const foreign = (held?.sources ?? [])
+    .filter(({ source }) => source !== queue)
+    .reduce((sum, { count }) => sum + count, 0);
   const details = present([
     inFlight > 0 && `${formatCount(inFlight)} in flight`,
-    isStore === true && "the dead letters of other queues",
+    foreign > 0 && `${formatAmount(foreign, "dead letter")} of other queues`,
   ]);
   const including = details.length === 0 ? "" : ` (including ${details.join(" and ")})`;
   return formatAmount(size, nounOf(queue)) + including;
+}
+
+/** Describes a queue's dead letters in the dead-letter queues that a user has named, which outlive the queue. */
+async function lettersInNamedStores(
+  reader: ClusterReader,
+  { queue, attributes }: DescribeQueueResponse,
+): Promise<readonly string[]> {
+  const isNamed = (store: string): boolean =>
+    store !== queue && ownerOfManagedQueue(store) === undefined;
+  const own = await countLetters(reader, { source: queue });
+  if (own === undefined) {
+    const store = attributes?.deadLetter?.queue ?? queue;
+    return isNamed(store) ? [`its dead letters in ${store}`] : [];
+  }
+  return [...own.sources, ...own.elsewhere]
+    .filter(({ store }) => isNamed(store))
+    .map(({ store, count }) => `${formatAmount(count, "dead letter")} in ${store}`);
+}
+
+/** Returns undefined if the cluster cannot count the dead letters, which are only a detail of the description. */
+function countLetters(
+  reader: ClusterReader,
+  request: { readonly source: string } | { readonly store: string },
+): Promise<DescribeDeadLettersResponse | undefined> {
+  return reader
+    .describeDeadLetters(request)
+    .catch(ignoring(reader, "ACCESS_DENIED", "UNAVAILABLE", "UNSUPPORTED"));
 }
 
 /** A queue keeps its managed queue after it has lost its attempts or gained a named dead-letter queue. */

@@ -7,6 +7,13 @@ import type {
   WantedQueueAttributes,
   WithDeadLetterQueue,
 } from "./attribute-types.ts";
+import type {
+  DeadLetterDescription,
+  DeadLetterFilter,
+  DeadLetterSelection,
+  DeadLetterTarget,
+  PurgedDeadLetters,
+} from "./dead-letter-types.ts";
 import type { ExportedPage, ExportOptions, ImportedMessage, ImportResult } from "./export-types.ts";
 import type { FanOut, FanOutResult, FanOutTarget } from "./fan-out-types.ts";
 import type { FindOptions, FoundPage } from "./find-types.ts";
@@ -195,8 +202,8 @@ export interface ClusterClient extends AsyncDisposable {
    * paused.
    */
   resumeQueue(name: string, options?: CallOptions): Promise<{ readonly changed: boolean }>;
-  /** Returns messages without leasing them or using their attempts. */
-  peekMessages(name: string, options?: PeekOptions): Promise<PeekedPage>;
+  /** Returns messages of a queue, or selected dead letters, without leasing them or using their attempts. */
+  peekMessages(from: string | DeadLetterSelection, options?: PeekOptions): Promise<PeekedPage>;
   /** Explains why a message is not being delivered right now. */
   explainMessage(name: string, messageId: string, options?: CallOptions): Promise<Explanation>;
   /**
@@ -232,24 +239,35 @@ export interface ClusterClient extends AsyncDisposable {
    */
   queueHistory(options?: QueueHistoryOptions): Promise<readonly QueueSample[]>;
   /**
-   * Starts a background task that returns the queue's current dead letters to it, with their attempts reset. `name` may
-   * also be a dead-letter queue without attempts of its own. Rejects with `TASK_RUNNING` during another redrive
-   * from the same dead-letter queue. For one message, use {@link QueueHandle.redrive}.
+   * Counts dead letters exactly. Pass the result's `selection` to `peekMessages`, `redrive` or `purgeDeadLetters`, which
+   * then cover only the letters that were counted. {@link DeadLetterTarget} says what a name means.
    */
-  redrive(name: string, options?: RedriveOptions): Promise<{ readonly taskId: string }>;
-  /** Returns the queue's own redrives among the ten most recent from its dead-letter queue, newest first. */
-  listRedrives(name: string, options?: CallOptions): Promise<readonly MoveTask[]>;
+  describeDeadLetters(
+    target: string | DeadLetterFilter,
+    options?: CallOptions,
+  ): Promise<DeadLetterDescription>;
+  /**
+   * Starts a background task that returns the current dead letters to the queues in which they failed, with their
+   * attempts reset. The task reports those that it cannot return in `left`. Rejects with `TASK_RUNNING` during another
+   * redrive from the same dead-letter queue. For one message, use {@link QueueHandle.redrive}.
+   */
+  redrive(target: DeadLetterTarget, options?: RedriveOptions): Promise<{ readonly taskId: string }>;
+  /**
+   * Returns up to ten recent redrives, newest first. A name covers both the redrives of that queue's own dead letters,
+   * and those of the letters that it stores.
+   */
+  listRedrives(target: DeadLetterTarget, options?: CallOptions): Promise<readonly MoveTask[]>;
   /** Cancels a running redrive and returns how many messages it moved. Those messages are not moved back. */
   cancelRedrive(
-    name: string,
+    target: DeadLetterTarget,
     taskId: string,
     options?: CallOptions,
   ): Promise<{ readonly moved: number }>;
   /**
-   * Deletes the queue's dead letters and no other messages. In a dead-letter queue that you named, it skips those that
-   * are in flight, and `timeoutMs` applies to each request. `deleted` is approximate while dead letters come or go.
+   * Deletes the current dead letters and no other messages. To delete those of all queues that share a dead-letter
+   * queue, pass `{ store }`, because its name alone is refused. `timeoutMs` applies to each request.
    */
-  purgeDeadLetters(name: string, options?: CallOptions): Promise<{ readonly deleted: number }>;
+  purgeDeadLetters(target: DeadLetterTarget, options?: CallOptions): Promise<PurgedDeadLetters>;
   /** Returns the cluster's members, leader and paused queues. */
   clusterStatus(options?: CallOptions): Promise<ClusterStatus>;
   /** Returns a handle whose `publish({ data })` rejects data that does not match a Standard Schema. */

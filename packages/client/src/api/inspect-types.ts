@@ -96,8 +96,10 @@ export interface PeekedMessage {
   readonly remainingMs: number | undefined;
   readonly groupId: string | undefined;
   readonly deduplicationId: string | undefined;
-  /** For a dead letter, the name of the queue that it came from. */
+  /** For a dead letter, the name of the queue that it came from, unless that queue has been deleted. */
   readonly deadLetterSource: string | undefined;
+  /** Present if the message is a dead letter. Nodes of release 2.0.0 do not report it. */
+  readonly isDeadLetter?: true;
   /** For a copy of a published message, the id that the publish returned. */
   readonly publishId?: string;
   /** Whether the body has been lost on every replica. */
@@ -233,8 +235,12 @@ export interface QueueStats {
   readonly recentExpiries?: number;
   /** All deliveries in those 15 minutes. Present only together with `recentFailures` or `recentExpiries`. */
   readonly recentDeliveries?: number;
-  /** The number of messages in the dead-letter queue, including those of queues that share it. Absent if it is 0. */
+  /** The number of the queue's own dead letters in its dead-letter queue. Absent if it is 0. */
   readonly deadLetters?: number;
+  /** Present if `deadLetters` is only an upper bound, because a node of release 2.0.0 has counted them. */
+  readonly mayHaveFewerDeadLetters?: true;
+  /** The number of dead letters among the queue's messages, whatever their source. Absent if it is 0. */
+  readonly heldDeadLetters?: number;
   /**
    * An estimate of the number of worker processes that have called receive in the last 30 to 60 seconds. Absent if
    * there were none.

@@ -1,12 +1,10 @@
 /** Public types for move tasks, which move messages from one queue to others. */
+import type { LeftMessages } from "./dead-letter-types.ts";
 import type { CallOptions } from "./types.ts";
 
 /** Options of {@link ClusterClient.redrive}. */
 export interface RedriveOptions extends CallOptions {
-  /**
-   * The queue to move the messages to. By default each dead letter returns to the queue that it came from. With this
-   * option, `redrive` needs the name of the queue in which the messages failed, not that of a dead-letter queue.
-   */
+  /** The queue to move the dead letters to. By default each returns to the queue that it came from. */
   readonly destination?: string;
   /** The maximum number of messages to move per second. By default the server chooses the rate. */
   readonly messagesPerSecond?: number;
@@ -33,6 +31,8 @@ export interface MoveTask {
   readonly moved: number;
   /** How many messages, if any, stayed in the source because their slots in the destination were occupied. */
   readonly skipped?: number;
+  /** The messages that the task has passed without moving them, including `skipped`. Absent if there are none. */
+  readonly left?: readonly LeftMessages[];
   /** The number of messages that were available when the task started. */
   readonly toMove: number;
   /** When the task started, as a Unix timestamp in milliseconds. */

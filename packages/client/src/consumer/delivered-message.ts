@@ -313,11 +313,7 @@ export class DeliveredMessage implements Message, Leased {
   }
 
   get deadLetterSource(): string | undefined {
-    const { deadLetterSource } = this.#hot;
-    if (deadLetterSource !== undefined) return deadLetterSource;
-    // A worker that dead-letters a message by sending a copy stores the source queue in an attribute.
-    const { DeadLetterSource: source } = this.attributes;
-    return typeof source === "string" ? source : undefined;
+    return this.#hot.deadLetterSource;
   }
 
   get groupId(): string | undefined {

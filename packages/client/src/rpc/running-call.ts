@@ -300,7 +300,7 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     }
     this.#cancelWait = noop;
     if (newFeature !== undefined && ignoresFeature(connection.protocolVersion, newFeature)) {
-      this.fail(unsupportedFeatureError(newFeature, connection.url));
+      this.#failUnsupported(unsupportedFeatureError(newFeature, connection.url));
       return;
     }
     if (send !== undefined && !this.#passWindow(send, connection)) return;
@@ -322,6 +322,13 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     this.#firstSentMs ??= this.#transport.timers.nowMs();
     // A long poll that has been sent is waiting for a message, not for the cluster.
     if (this.#call.isLongPoll) this.#options.stuck?.delete(this);
+  }
+
+  /** A refusal says that nothing has changed, which is not known once a newer node has had the request. */
+  #failUnsupported(cause: KQueueyError): void {
+    const message = `the call may have taken effect, and cannot be retried, because ${cause.message}`;
+    const isUncertain = this.#call.mutates && this.#mayHaveHappened;
+    this.fail(isUncertain ? new KQueueyError("OUTCOME_UNKNOWN", message, { cause }) : cause);
   }
 
   /** Returns true if the send may be written now. Otherwise the window repeats the attempt, or the call has ended. */

@@ -9,6 +9,7 @@ export function readerOf(signal?: AbortSignal): ClusterReader {
   const options = signal === undefined ? {} : { signal };
   return {
     describeQueue: (request) => queueApi.describeQueue(request, options),
+    describeDeadLetters: (request) => inspectApi.describeDeadLetters(request, options),
     listQueues: (request) => queueApi.listQueues(request, options),
     listQueueStats: (request) => inspectApi.listQueueStats(request, options),
     peekMessages: (request) => inspectApi.peekMessages(request, options),

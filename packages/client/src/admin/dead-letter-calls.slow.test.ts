@@ -1,8 +1,6 @@
-/** Tests redriving and purging a queue's dead letters by its own name. */
-import { expect, onTestFinished, test, vi } from "vitest";
+/** Tests counting, redriving and purging dead letters, by a name, by its explicit forms and by a selection. */
+import { expect, test } from "vitest";
 import { deadLetter, startJobCluster, textsIn } from "../../test/job-cluster.ts";
-import { Admin } from "./admin.ts";
-import { moveTasksOf } from "./move-tasks.ts";
 
 const SHARED = { attempts: 1, deadLetter: { queue: "other" } };
 const NAMED = { deadLetter: { queue: "other", maximumReceives: 1 } };
@@ -71,14 +69,84 @@ test("the dead-letter queue of a subscription is redriven by its own name", asyn
   expect(await client.listRedrives("other")).toMatchObject([{ status: "completed", moved: 1 }]);
 });
 
-test("a redrive starts no task on a queue of live jobs that were once moved", async () => {
-  const { kq, client, queue } = await startJobCluster();
-  await moveTasksOf(client).startMoveTask("q", { destination: "other" });
-  await kq.advance("5s");
+test("a redrive of a queue that cannot have dead letters moves nothing", async () => {
+  const { kq, client, queue } = await startJobCluster({ attempts: 0 });
   await queue.send("live");
-  const { taskId } = await client.redrive("q");
+  await client.redrive("q");
   await kq.advance("5s");
-  expect(await client.listRedrives("q")).toMatchObject([{ taskId, status: "completed" }]);
+  expect(await textsIn(client, "q")).toEqual(["live"]);
+});
+
+test.each([24, 25])(
+  "the name of a store with %i chosen attempts means its own dead letters",
+  async (attempts) => {
+    const cluster = await startJobCluster(SHARED);
+    const { kq, client } = cluster;
+    await client.setQueueAttributes("other", { attempts });
+    await deadLetter(cluster, "q", ["a"]);
+    await client.redrive("other");
+    await kq.advance("5s");
+    expect(await textsIn(client, "other")).toEqual(["a"]);
+  },
+);
+
+test("a selection leaves out the letters that arrive after the count, and ignores a forged source", async () => {
+  const cluster = await startJobCluster(SHARED);
+  const { client } = cluster;
+  const other = client.queue("other");
+  await other.send({ body: "live", attributes: { DeadLetterSource: "q" } });
+  await deadLetter(cluster, "q", ["counted"]);
+  const { selection = "", ...counts } = await client.describeDeadLetters("q");
+  expect(counts).toEqual({
+    count: 1,
+    sources: [{ store: "other", kind: "queue", source: "q", count: 1 }],
+    otherMessages: 1,
+    elsewhere: [],
+  });
+  await deadLetter(cluster, "q", ["late"]);
+  const { messages } = await client.peekMessages(selection);
+  expect(messages).toMatchObject([{ text: "counted", isDeadLetter: true }]);
+  expect(await client.purgeDeadLetters(selection)).toEqual({ deleted: 1 });
+  expect(await other.receive({ maxMessages: 10 })).toMatchObject([
+    { text: "live", deadLetterSource: undefined },
+    { text: "late", deadLetterSource: "q" },
+  ]);
+});
+
+test("a store is purged only by its explicit form, and the purge reports a letter in flight", async () => {
+  const cluster = await startJobCluster(SHARED);
+  const { client } = cluster;
+  await deadLetter(cluster, "q", ["a", "b"]);
+  await client.queue("other").receive({ maxMessages: 1 });
+  await expect(client.purgeDeadLetters("other")).rejects.toMatchObject({
+    details: { reason: "ambiguous-name" },
+  });
+  expect(await client.purgeDeadLetters({ store: "other" })).toEqual({
+    deleted: 1,
+    left: [{ reason: "in_flight", count: 1 }],
+  });
+});
+
+test("a redrive is still listed after it has emptied a queue that nothing uses as a store any more", async () => {
+  const cluster = await startJobCluster(SHARED);
+  const { kq, client } = cluster;
+  await deadLetter(cluster, "q", ["a"]);
+  await client.deleteQueue("q");
+  await client.createQueue("rescue");
+  const { taskId } = await client.redrive("other", { destination: "rescue" });
+  await kq.advance("5s");
+  expect(await client.listRedrives("other")).toMatchObject([{ taskId, moved: 1 }]);
+});
+
+test.each([
+  [{}],
+  [{ queue: "q" }],
+  [{ source: "q", stroe: "other" }],
+  [{ source: "q", token: "t" }],
+])("the target %j is refused", async (target) => {
+  const { client } = await startJobCluster();
+  const purged = Reflect.apply(client.purgeDeadLetters, client, [target]);
+  await expect(purged).rejects.toMatchObject({ code: "INVALID_ARGUMENT" });
 });
 
 test("purging dead letters keeps the queue's live messages", async () => {
@@ -113,12 +181,8 @@ test("purging more than a page of dead letters keeps the other messages of a sha
   await client.createQueue("second", { attributes: SHARED });
   await client.queue("other").send("live");
   await deadLetter(cluster, "second", ["of second"]);
-  await deadLetter(cluster, "q", Array(101).fill("of q"));
-  const exchange = vi.spyOn(Admin.prototype, "exchange");
-  onTestFinished(() => exchange.mockRestore());
-  expect(await client.purgeDeadLetters("q")).toEqual({ deleted: 101 });
-  // Without the sequence number, the node would scan the other dead letters for each id.
-  expect(exchange.mock.lastCall?.slice(0, 2)).toMatchObject(["cancelMessage", { sequence: 103n }]);
+  for (const count of [1_000, 1]) await deadLetter(cluster, "q", Array(count).fill("of q"));
+  expect(await client.purgeDeadLetters("q")).toEqual({ deleted: 1_001 });
   expect(await textsIn(client, "other")).toEqual(["live", "of second"]);
 });
 
