@@ -8,6 +8,7 @@ import type {
   QueueStats,
   QueueStatsPage,
 } from "@kqueuey/client";
+import type { Amount } from "@kqueuey/client/shared";
 import { KQueueyError, managedQueueNameOf, ownerOfManagedQueue } from "@kqueuey/contract";
 import type { DeadLetterCounts, OwnerPage, OwnerRow, QueueRow } from "../render/dead-letters.ts";
 
@@ -95,26 +96,32 @@ export async function readOwnerPage(client: ClusterClient, query: Query): Promis
 }
 
 /**
- * Counts the messages in a queue's dead-letter queue, and in its managed queue, which keeps its messages after the
+ * Lists a queue's dead letters in its dead-letter queue, and in its managed queue, which keeps its messages after the
  * queue has stopped using it. A queue that is its own dead-letter queue keeps delivering them, so they are backlog.
  */
 export function countDeadLetters(
   { name, deadLetterQueue }: Pick<QueueRow, "name" | "deadLetterQueue">,
-  sizeOfQueue: (name: string) => number | undefined,
+  amountIn: (store: string) => Amount | undefined,
 ): DeadLetterCounts {
   const stores = deadLetterQueue === undefined || deadLetterQueue === name ? [] : [deadLetterQueue];
   const managed = managedQueueNameOf(name);
-  if ((sizeOfQueue(managed) ?? 0) > 0) stores.push(managed);
-  return new Map(stores.map((store) => [store, sizeOfQueue(store)]));
+  if ((amountIn(managed)?.count ?? 0) > 0) stores.push(managed);
+  return new Map(stores.map((store) => [store, amountIn(store)]));
 }
 
-function withDeadLetterCounts(rows: readonly QueueRow[], managed: readonly QueueRow[]): OwnerRow[] {
+/** Adds the counts of their dead letters to some rows. `managed` has the rows of their managed queues. */
+export function withDeadLetterCounts(
+  rows: readonly QueueRow[],
+  managed: readonly QueueRow[],
+): OwnerRow[] {
   const sizes = new Map(managed.map((row) => [row.name, sizeOf(row)]));
   return rows.map((row) => ({
     ...row,
-    deadLetterCounts: countDeadLetters(row, (store) =>
-      store === row.deadLetterQueue ? (row.deadLetters ?? 0) : sizes.get(store),
-    ),
+    deadLetterCounts: countDeadLetters(row, (store) => {
+      const count =
+        store === row.deadLetterQueue ? (row.deadLetters ?? 0) : (sizes.get(store) ?? 0);
+      return { count, isExact: isManaged({ name: store }) || !row.mayHaveFewerDeadLetters };
+    }),
   }));
 }
 

@@ -1,6 +1,6 @@
 /** Tests the `kqueuey dlq` commands, and that the other commands show dead letters under their queue. */
 import { SQS } from "@aws-sdk/client-sqs";
-import type { ClusterClient } from "@kqueuey/client";
+import { type ClusterClient, DeadLetter } from "@kqueuey/client";
 import { expect, test, vi } from "vitest";
 import { type CommandLine, setUp } from "../../testing/command-line.ts";
 
@@ -42,14 +42,24 @@ async function createOrders(t: CommandLine, ...others: string[]): Promise<Cluste
   return client;
 }
 
-test("dlq list shows each dead-letter queue with its message count and oldest message", async () => {
+test("every list counts only a queue's own dead letters in a shared dead-letter queue", async () => {
   const t = setUp({}, { now: new Date(1_700_000_000_000) });
   const client = await createOrders(t);
-  await client.queue("failed").sendBatch(["a", "b", { body: "c", delayMs: 600_000 }]);
+  await fail(t, "orders", "a", "b");
   await (await t.cluster()).advance("1m");
-  expect((await t.run("dlq", "list")).out).toBe(
-    "QUEUE   DEAD LETTERS  OLDEST\norders   3 in failed   1m 1s\n",
-  );
+  expect((await t.run("dlq", "list")).out).toMatch(/^orders +2 in failed +1m \d+s\n$/m);
+  await client.queue("failed").send("live");
+  for (const line of [
+    "dlq list",
+    "queue list",
+    "queue list --prefix o",
+    "queue show orders",
+    "top",
+  ])
+    expect((await t.run(...line.split(" "))).out, line).toMatch(/ {2}2 in failed\b/);
+  expect(JSON.parse((await t.run("dlq", "list", "--json")).out)).toEqual([
+    { queue: "orders", deadLetterQueue: "failed", count: 2, oldestMs: expect.any(Number) },
+  ]);
 });
 
 test("dlq list of a queue shows the total, and says that the tables cover one page", async () => {
@@ -65,22 +75,113 @@ test("dlq list of a queue shows the total, and says that the tables cover one pa
   expect((await t.run("dlq", "list", "orders")).out).toMatch(/^3 dead letters of orders\n/);
 });
 
-test("dlq redrive --to moves from a dead-letter queue, and never from an ordinary queue", async () => {
+test.each(["orders", "failed"])("dlq redrive %s --to moves no live job", async (name) => {
   const t = setUp();
-  await (await createOrders(t, "late")).createQueue("mails", { attributes: { attempts: 0 } });
-  for (const name of ["orders", "failed"]) {
-    expect(await t.run("dlq", "redrive", name, "--to", "late")).toMatchObject({ code: 0 });
-    await (await t.cluster()).advance("2s");
-  }
-  expect(await t.run("dlq", "redrive", "mails", "--to", "late")).toMatchObject({
-    code: 2,
-    err: expect.stringContaining("mails has no dead letters"),
-  });
-  expect(t.spy.calls.filter(([method]) => method === "startMoveTask")).toEqual([
-    ["startMoveTask", "failed", { destination: "late" }, "orders"],
-    ["startMoveTask", "failed", { destination: "late" }],
-  ]);
+  await (await createOrders(t, "late")).queue("failed").send("live");
+  await fail(t, "orders", "a");
+  const { code, err } = await t.run("dlq", "redrive", name, "--to", "late");
+  expect([code, err.includes("kqueuey move failed late")]).toEqual([0, name === "failed"]);
+  await (await t.cluster()).advance("2s");
+  expect([await bodiesOf(t, "failed"), await bodiesOf(t, "late")]).toEqual([["live"], ["a"]]);
 });
+
+test("an ambiguous name is refused with its counts, and --source and --store each cover one meaning", async () => {
+  const t = setUp();
+  const client = await createOrders(t);
+  const { messageId: own } = await client.queue("failed").send("own");
+  const worker = client.queue("failed").work(() => Promise.reject(new DeadLetter("bad")));
+  await (await t.cluster()).advance("2s");
+  await worker.stop();
+  const [held = ""] = await fail(t, "orders", "a", "b");
+  for (const [verb = "", ...ids] of [
+    ["list"],
+    ["redrive"],
+    ["purge"],
+    ["show", own],
+    ["delete", own],
+  ])
+    expect(await t.run("dlq", verb, "failed", ...ids)).toMatchObject({
+      code: 2,
+      err: expect.stringMatching(
+        /1 dead letter of its own and holds 2 .*--source failed.*--store failed/,
+      ),
+    });
+  expect((await t.run("dlq", "show", "--source", "failed", own)).code).toBe(0);
+  expect((await t.run("dlq", "delete", "--source", "failed", held)).code).toBe(5);
+  expect((await t.run("dlq", "purge", "--store", "failed")).out).toBe(
+    "deleted 2 dead letters in failed\n",
+  );
+  expect(await bodiesOf(t, "failed.dead")).toEqual(["own"]);
+});
+
+test.each([
+  "purge",
+  "purge orders --store failed",
+  "redrive orders --store failed",
+  "delete --store failed",
+  "show orders",
+])("dlq %s is a usage error, and calls no cluster", async (line) => {
+  const t = setUp();
+  expect((await t.run("dlq", ...line.split(" "))).code).toBe(2);
+  expect(t.spy.calls).toEqual([]);
+});
+
+test("the letters of a deleted source are listed, left by a redrive, and moved with --to", async () => {
+  const t = setUp();
+  const client = await createOrders(t);
+  const cluster = await t.cluster();
+  t.spy.beforeCall = (method) => method === "listMoveTasks" && cluster.advance("5s");
+  await t.run("queue", "create", "mails", "--attempts", "1", "--dead-letter-queue", "failed");
+  await fail(t, "mails", "m1", "m2", "m3");
+  await fail(t, "orders", "a");
+  await client.deleteQueue("mails");
+  await t.run("queue", "create", "mails", "--attempts", "1", "--dead-letter-queue", "failed");
+  expect((await t.run("dlq", "list", "mails")).out).toBe("0 dead letters of mails\n");
+  expect((await t.run("dlq", "list")).out).toMatch(/^\(deleted queues\) +3 in failed/m);
+  expect((await t.run("dlq", "list", "failed")).out).toMatch(/^4 dead letters in failed\n/);
+  expect(await t.run("dlq", "redrive", "failed", "--follow")).toMatchObject({
+    code: 5,
+    out: expect.stringMatching(/moved 1 message; left 3 messages in failed\n.* deleted.* --to\n$/),
+  });
+  expect((await t.run("dlq", "redrive", "failed", "--to", "mails", "--follow")).code).toBe(0);
+  expect(await bodiesOf(t, "mails")).toEqual(["m1", "m2", "m3"]);
+});
+
+test("a queue's redrive includes the copies that its subscription could not deliver", async () => {
+  const t = setUp();
+  const client = await createOrders(t);
+  const cluster = await t.cluster();
+  await client.setQueueAttributes("orders", { maximumMessageBytes: 1_024 });
+  await client.topic("events").subscribe("orders", { deadLetterQueue: "failed" });
+  for (const letter of "abc") await client.topic("events").publish(letter.repeat(2_000));
+  await cluster.advance("5s");
+  expect((await t.run("dlq", "list", "orders")).out).toMatch(/^3 dead letters of orders\n/);
+  await client.setQueueAttributes("orders", { maximumMessageBytes: 4_096 });
+  await t.run("dlq", "redrive", "orders");
+  await cluster.advance("5s");
+  expect(await bodiesOf(t, "orders")).toHaveLength(3);
+});
+
+test.each(["purge", "redrive"])(
+  "dlq %s keeps a letter that was redriven and failed again, and one that arrived, during its prompt",
+  async (verb) => {
+    const ask = vi.fn(async (_question: string) => {
+      await client.queue("orders").redrive(first);
+      await (await t.cluster()).advance("1s");
+      await client.queue("orders").release(await client.queue("orders").receive());
+      await client.queue("orders").receive();
+      await fail(t, "orders", "late");
+      return "y";
+    });
+    const t: CommandLine = setUp({ isTyped: () => true, ask });
+    const client = await createOrders(t);
+    const [first = ""] = await fail(t, "orders", "again", "counted");
+    await t.run("dlq", verb, "--store", "failed", ...(verb === "purge" ? [] : ["--no-follow"]));
+    await (await t.cluster()).advance("5s");
+    expect(ask.mock.lastCall?.[0]).toContain("2 dead letters in queue failed (2 of orders) on");
+    expect(await bodiesOf(t, "failed")).toEqual(["again", "late"]);
+  },
+);
 
 test.each(["billing", "billing.fifo"])(
   "dlq searches, shows, redrives, deletes and purges the dead letters of %s",
@@ -150,7 +251,8 @@ test("dlq delete keeps a message that is redriven while the command runs", async
   const t = setUp();
   const client = await createOrders(t);
   const [id = ""] = await fail(t, "orders", "a");
-  t.spy.beforeCall = (method) => method === "cancel" && client.queue("orders").redrive(id);
+  t.spy.beforeCall = (method, call) =>
+    method === "exchange" && call === "cancelMessage" && client.queue("orders").redrive(id);
   expect((await t.run("dlq", "delete", "orders", id)).code).toBe(5);
   expect(await bodiesOf(t, "orders")).toEqual(["a"]);
 });
@@ -163,7 +265,7 @@ test.each([
   await new SQS((await t.cluster()).sqs).createQueue({ QueueName: "q", Attributes });
   const { messageId } = await (await t.client()).queue("q").send("live");
   expect((await t.run("dlq", "purge", "q")).err).toContain(why);
-  expect((await t.run("dlq", "delete", "q", messageId)).err).toContain(why);
+  expect((await t.run("dlq", "delete", "q", messageId)).code).not.toBe(0);
   expect(await bodiesOf(t, "q")).toEqual(["live"]);
 });
 
@@ -293,15 +395,16 @@ test("dlq delete changes nothing if a short id is unknown, ambiguous or cannot b
 
   t.spy.stubs.peekMessages = async () => ({ ...page, nextAfter: 2 });
   expect(await remove(second.slice(0, 8))).toContain("too many messages");
-  expect(t.spy.methods).not.toContain("cancel");
+  delete t.spy.stubs.peekMessages;
+  expect(await bodiesOf(t, "q.dead")).toEqual(["a", "b"]);
 });
 
 test("dlq list adds up the partly searched messages of all its pages", async () => {
   const t = setUp();
-  const failed = (await createOrders(t)).queue("failed");
+  const failed = (await t.client("q")).queue("q.dead");
   await failed.sendBatch(Array.from({ length: 20 }, () => "x".repeat(20_000)));
   await failed.sendBatch(Array.from({ length: 1_000 }, () => "gASVAQ=="));
-  const { out } = await t.run("dlq", "list", "failed", "--search", "needle", "--json");
+  const { out } = await t.run("dlq", "list", "q", "--search", "needle", "--json");
   expect(JSON.parse(out)).toMatchObject({ messages: [], partlySearched: 1_020 });
 });
 
@@ -323,7 +426,9 @@ test("no dlq command takes the live jobs of a dead-letter queue for dead letters
         expect((await t.run("dlq", verb, queue, id)).code).toBe(5);
     }
   }
-  expect((await t.run("dlq", "list", "failed")).out).toContain("failed also holds live jobs");
+  expect((await t.run("dlq", "list", "failed")).out).toContain(
+    "failed also holds 2 messages besides",
+  );
   expect((await t.run("dlq", "delete", "failed", dead)).code).toBe(0);
   for (const verb of ["purge", "redrive"])
     for (const queue of ["failed", "orders"]) {

@@ -1,4 +1,4 @@
-/** The `kqueuey dlq` commands. Each takes the name of the queue in which the messages failed. */
+/** The `kqueuey dlq` commands. The cluster decides which dead letters the name of a queue means. */
 import type { Command } from "commander";
 import { exampleText } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";

@@ -1,16 +1,10 @@
 /** Changes dead letters by id, and reports the outcome of each. */
+import type { UnchangedLetter } from "@kqueuey/client/internal";
 import { type ClusterOptions, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { CommandExit, EXIT_CODE } from "../../errors/exit-code.ts";
 
-type Outcome =
-  | "redriven"
-  | "deleted"
-  | "in_flight"
-  | "moving"
-  | "gone"
-  | "not_dead_letter"
-  | "slot_occupied";
+type Outcome = "redriven" | "deleted" | "slot_occupied" | UnchangedLetter;
 
 /** Changes the dead letters one after the other, which keeps their order. Exits with 5 unless all were changed. */
 export async function changeEach(

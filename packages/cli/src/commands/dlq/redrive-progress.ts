@@ -5,6 +5,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { ClusterClient, MoveTask } from "@kqueuey/client";
 import { moveTasksOf } from "@kqueuey/client/internal";
+import { describeLeftMessages } from "@kqueuey/client/shared";
 import { KQueueyError } from "@kqueuey/contract";
 import { print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
@@ -14,12 +15,16 @@ import { formatMessages } from "../../render/table.ts";
 
 const POLL_INTERVAL_MS = 500;
 
-const SKIPPED_ADVICE =
-  " because of occupied slots in the destination: redrive again when those slots are free";
+const ADVICE_BY_REASON: ReadonlyMap<string, string> = new Map([
+  ["slot", "redrive again when those slots are free"],
+  ["source_deleted", "name a destination with --to"],
+  ["not_allowed", "use an access key with that right"],
+  ["refused", "check that queue, or name another one with --to"],
+]);
 const NO_SOURCE_ADVICE =
-  ": a message that was sent directly, or whose subscription no longer leads to a queue that you may send to, has no queue to return to, so name one with --to, which moves every message of this queue, including live jobs";
+  ": it has reached a message that has no queue to return to; after `kqueuey cluster upgrade`, a redrive passes over such messages";
 
-/** Polls a task until it ends and prints the result. Exits with code 5 if it was incomplete or skipped messages. */
+/** Polls a task until it ends and prints the result. Exits with code 5 if it was incomplete or has left messages. */
 export async function followTask(
   context: CliContext,
   client: ClusterClient,
@@ -36,9 +41,12 @@ export async function followTask(
   try {
     const task = await untilEnded(context, client, { queue, taskId, progress });
     progress.end();
-    const { status, failure, moved, skipped, toMove } = task;
-    const left =
-      skipped === undefined ? "" : `; left ${formatMessages(skipped)} in ${queue}${SKIPPED_ADVICE}`;
+    const { status, failure, moved, skipped, left, toMove } = task;
+    const rest = left === undefined ? "" : `; left ${formatMessages(countLeft(task))} in ${queue}`;
+    const lines = (left ?? []).map(
+      (each) =>
+        `  ${describeLeftMessages(each)}: ${ADVICE_BY_REASON.get(each.reason) ?? "redrive again later"}\n`,
+    );
     const why = failure === undefined ? "" : ` (${failure})`;
     const advice = failure === "no-source" ? NO_SOURCE_ADVICE : "";
     const how = status === "completed" ? "" : `; the task is ${status}${why}${advice}`;
@@ -46,11 +54,11 @@ export async function followTask(
       context,
       { json },
       {
-        json: { queue, taskId, status, failure, moved, skipped, toMove },
-        text: `moved ${formatMessages(moved)}${left}${how}\n`,
+        json: { queue, taskId, status, failure, moved, skipped, left, toMove },
+        text: `moved ${formatMessages(moved)}${rest}${how}\n${lines.join("")}`,
       },
     );
-    if (status !== "completed" || skipped !== undefined) throw new CommandExit(EXIT_CODE.refused);
+    if (status !== "completed" || left !== undefined) throw new CommandExit(EXIT_CODE.refused);
   } catch (error) {
     progress.end();
     if (!context.signal.aborted) throw error;
@@ -59,6 +67,11 @@ export async function followTask(
     );
     throw new CommandExit(EXIT_CODE.interrupted);
   }
+}
+
+/** Returns how many messages a task has passed without moving them. */
+export function countLeft({ left = [] }: MoveTask): number {
+  return left.reduce((sum, { count }) => sum + count, 0);
 }
 
 async function untilEnded(
@@ -74,7 +87,7 @@ async function untilEnded(
       throw new KQueueyError("UNAVAILABLE", `the cluster no longer lists task ${call.taskId}`);
     }
     if (task.status !== "running") return task;
-    const handled = task.moved + (task.skipped ?? 0);
+    const handled = task.moved + countLeft(task);
     const fraction = task.toMove === 0 ? undefined : Math.min(1, handled / task.toMove);
     call.progress.show({ done: task.moved, fraction });
     await sleep(POLL_INTERVAL_MS, undefined, { signal });

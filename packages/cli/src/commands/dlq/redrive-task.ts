@@ -1,7 +1,6 @@
 /** Starts, lists and cancels the tasks that redrive all dead letters of a queue. */
-import type { ClusterClient, MoveTask } from "@kqueuey/client";
-import { moveTasksOf } from "@kqueuey/client/internal";
-import type { DeadLetterLocation } from "@kqueuey/client/shared";
+import type { ClusterClient, DeadLetterTarget, MoveTask } from "@kqueuey/client";
+import { deadLetterCallsOf } from "@kqueuey/client/internal";
 import type { Command } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
 import { countParser } from "../../args/values.ts";
@@ -9,7 +8,8 @@ import { type ClusterOptions, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { renderJson } from "../../render/json.ts";
 import { formatCount, formatMessages, formatTime, renderTable } from "../../render/table.ts";
-import { followTask } from "./redrive-progress.ts";
+import { countLeft, followTask } from "./redrive-progress.ts";
+import type { Target } from "./target.ts";
 
 const RATE_MAX = 100_000;
 
@@ -22,15 +22,10 @@ export interface TaskOptions extends ClusterOptions {
   readonly follow?: boolean;
 }
 
-interface Target extends DeadLetterLocation {
-  /** The command that the user has typed, without its options. */
-  readonly command: string;
-}
-
 /** Adds the options that start, follow, list and cancel a task. */
 export function addTaskOptions(command: Command): Command {
   return command
-    .option("--to <queue>", "move the messages to this queue instead")
+    .option("--to <queue>", "move the dead letters to this queue instead")
     .option("--rate <count>", "messages per second: 1 to 100000", countParser(1, RATE_MAX))
     .option("--follow", "wait until the task ends, even in a script")
     .option("--no-follow", "return as soon as the task has started")
@@ -52,40 +47,40 @@ export function checkTaskOptions(options: TaskOptions): void {
   }
 }
 
-/** Starts, lists or cancels a task, depending on the options. */
-export async function runTask(
+/** Prints the most recent tasks. */
+export async function listTasks(
   context: CliContext,
   client: ClusterClient,
   target: Target,
   options: TaskOptions,
 ): Promise<void> {
-  const { signal } = context;
-  const { list, cancel: taskId } = options;
-  const { store, source } = target;
-  if (list === true) {
-    const tasks = await (source === undefined
-      ? moveTasksOf(client).listMoveTasks(store, { signal })
-      : client.listRedrives(source, { signal }));
-    print(context, options, {
-      json: tasks,
-      text: tasks.length === 0 ? "no tasks\n" : renderTasks(tasks),
-    });
-  } else if (taskId === undefined) await start(context, client, target, options);
-  else {
-    const { moved } = await (source === undefined
-      ? moveTasksOf(client).cancelMoveTask(store, taskId, { signal })
-      : client.cancelRedrive(source, taskId, { signal }));
-    print(context, options, {
-      json: { queue: store, taskId, moved },
-      text: `cancelled task ${taskId}, ${formatMessages(moved)} were moved\n`,
-    });
-  }
+  const tasks = await client.listRedrives(target, { signal: context.signal });
+  const text = tasks.length === 0 ? "no tasks\n" : renderTasks(tasks);
+  print(context, options, { json: tasks, text });
 }
 
-async function start(
+/** Cancels the task with the id `cancel`. */
+export async function cancelTask(
   context: CliContext,
   client: ClusterClient,
-  { store: queue, source, command }: Target,
+  { target, cancel: taskId }: { readonly target: Target; readonly cancel: string },
+  options: TaskOptions,
+): Promise<void> {
+  const { signal } = context;
+  const { moved, store } = await deadLetterCallsOf(client).cancelRedrive(target, taskId, {
+    signal,
+  });
+  print(context, options, {
+    json: { queue: store, taskId, moved },
+    text: `cancelled task ${taskId}, ${formatMessages(moved)} were moved\n`,
+  });
+}
+
+/** Starts a task, and follows it if the options say so. `command` is what the user has typed, without the options. */
+export async function startTask(
+  context: CliContext,
+  client: ClusterClient,
+  { letters, command }: { readonly letters: DeadLetterTarget; readonly command: string },
   options: TaskOptions,
 ): Promise<void> {
   const { to, rate, json } = options;
@@ -95,7 +90,7 @@ async function start(
     ...(rate === undefined ? {} : { messagesPerSecond: rate }),
     signal: context.signal,
   };
-  const { taskId } = await moveTasksOf(client).startMoveTask(queue, task, source);
+  const { taskId, store: queue } = await deadLetterCallsOf(client).redrive(letters, task);
   const follows = options.follow ?? isInteractiveRun;
   if (json !== true) context.out(`started task ${taskId}\n`);
   else if (!follows) context.out(renderJson({ queue, taskId }));
@@ -119,7 +114,7 @@ function renderTasks(tasks: readonly MoveTask[]): string {
       task.destination ?? "back",
       task.messagesPerSecond === undefined ? "" : formatCount(task.messagesPerSecond),
       formatCount(task.moved) +
-        (task.skipped === undefined ? "" : ` (${formatCount(task.skipped)} skipped)`),
+        (task.left === undefined ? "" : ` (${formatCount(countLeft(task))} left)`),
       formatCount(task.toMove),
       formatTime(task.startedAtMs),
     ]),

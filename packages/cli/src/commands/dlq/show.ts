@@ -2,6 +2,7 @@
 import type { PeekedMessage } from "@kqueuey/client";
 import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
 import type { Command } from "commander";
+import { UsageError } from "../../args/usage-error.ts";
 import {
   addClusterOptions,
   type ClusterOptions,
@@ -13,36 +14,33 @@ import { definedPairs, renderJobDetails } from "../../render/jobs.ts";
 import { formatCount, formatTime, renderPairs } from "../../render/table.ts";
 import { messageToJson } from "../message/peek.ts";
 import { contentPairs } from "../message/show.ts";
-import {
-  EXAMPLE_ID,
-  expandDeadLetterIds,
-  findDeadLetter,
-  QUEUE_HELP,
-  reasonOf,
-  requireLocation,
-  sourceOf,
-} from "./location.ts";
+import { expandDeadLetterIds, findDeadLetter, reasonOf, select } from "./selection.ts";
+import { addTarget, EXAMPLE_ID, parseTarget, queueOf, type TargetOptions } from "./target.ts";
+
+type Options = ClusterOptions & TargetOptions;
 
 /** Registers `kqueuey dlq show`. */
 export function addDlqShow(parent: Command, context: CliContext): void {
-  const command = parent
-    .command("show")
+  const command = addTarget(parent.command("show"))
     .summary("show one dead letter and its failed attempts")
     .description(
       "Shows the body, attributes and failed attempts of a dead letter, without consuming it.",
     )
-    .argument("<queue>", QUEUE_HELP)
-    .argument("<id>", "the message id, as printed by `kqueuey dlq list`");
+    .argument("[id]", "the message id, as printed by `kqueuey dlq list`");
   addClusterOptions(command, [
     `kqueuey dlq show orders ${EXAMPLE_ID}`,
     `kqueuey dlq show orders ${EXAMPLE_ID} --json | jq -r .body`,
-  ]).action(async (queue: string, id: string, options: ClusterOptions) => {
+  ]).action(async (name: string | undefined, word: string | undefined, options: Options) => {
     const { signal } = context;
+    const { target, ids } = parseTarget(options, name, word);
+    const [id] = ids;
+    if (id === undefined || ids.length > 1) throw new UsageError("give exactly one message id");
+    const queue = queueOf(target);
     const found = await withClient(context, options, async (client) => {
-      const location = await requireLocation(client, queue, signal);
-      const [wholeId = id] = await expandDeadLetterIds(client, location, [id], signal);
+      const { selection } = await select(client, target, { signal });
+      const [wholeId = id] = await expandDeadLetterIds(client, selection, [id], signal);
       const query = { id: wholeId, bodyBytes: RELAXED_LIMITS.peekBodyBytes.max, signal };
-      return findDeadLetter(client, location, query);
+      return findDeadLetter(client, selection, query);
     });
     if (found === undefined) {
       const text = `message ${id} is not a dead letter of ${queue}: \`kqueuey message explain ${queue} ${id}\` says where it is`;
@@ -60,7 +58,7 @@ function renderMessage(message: PeekedMessage): string {
   return renderPairs(
     definedPairs([
       ["message id", message.id],
-      ["queue", sourceOf(message)],
+      ["queue", message.deadLetterSource],
       ["sent", message.isLost ? undefined : formatTime(message.sentAtMs)],
       ["attempts", formatCount(message.attempts)],
       ["reason", reasonOf(message)],

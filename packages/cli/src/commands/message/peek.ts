@@ -1,6 +1,12 @@
 /** `kqueuey message peek`: lists messages without receiving them. */
 
-import type { ClusterClient, PeekedMessage, PeekedPage, PeekState } from "@kqueuey/client";
+import type {
+  ClusterClient,
+  DeadLetterSelection,
+  PeekedMessage,
+  PeekedPage,
+  PeekState,
+} from "@kqueuey/client";
 import { ownerOfManagedQueue, startOfText } from "@kqueuey/contract";
 import { type Command, InvalidArgumentError, Option } from "commander";
 import { countParser, parseSize } from "../../args/values.ts";
@@ -101,24 +107,20 @@ async function peek(context: CliContext, queue: string, options: Options): Promi
   print(context, options, { json, text: renderPage(page, options) });
 }
 
-/**
- * Peeks page by page until `limit` messages have passed `filter`. A page may be short or empty even when more messages
- * follow.
- */
+/** Peeks page by page until it has `limit` messages. A page may be short or empty even when more messages follow. */
 export async function peekMany(
   client: ClusterClient,
-  queue: string,
+  from: string | DeadLetterSelection,
   query: {
     readonly state: PeekState;
     readonly limit: number;
     readonly after: number;
     readonly search?: string | undefined;
-    readonly filter?: (message: PeekedMessage) => boolean;
     readonly bodyBytes: number | undefined;
     readonly signal: AbortSignal;
   },
 ): Promise<PeekedPage> {
-  const { state, limit, search, filter, bodyBytes, signal } = query;
+  const { state, limit, search, bodyBytes, signal } = query;
   const messages: PeekedMessage[] = [];
   const options = {
     state,
@@ -129,29 +131,14 @@ export async function peekMany(
   let after = query.after;
   let partlySearched = 0;
   for (;;) {
-    const left = limit - messages.length;
-    // With a filter, a small page could take one call for each message that does not pass.
-    const size = filter === undefined ? Math.min(PAGE_MAX, left) : PAGE_MAX;
-    const read = await client.peekMessages(queue, { ...options, after, limit: size });
-    const page = filter === undefined ? read : firstOf(read, filter, left);
+    const size = Math.min(PAGE_MAX, limit - messages.length);
+    const page = await client.peekMessages(from, { ...options, after, limit: size });
     messages.push(...page.messages);
     partlySearched += page.partlySearched ?? 0;
     if (page.nextAfter === undefined || messages.length >= limit)
       return { ...page, messages, ...(partlySearched > 0 && { partlySearched }) };
     after = page.nextAfter;
   }
-}
-
-/** Keeps the first `count` messages that pass. Messages of several partitions with one sequence number stay together. */
-function firstOf(
-  page: PeekedPage,
-  filter: (message: PeekedMessage) => boolean,
-  count: number,
-): PeekedPage {
-  const passed = page.messages.filter(filter);
-  const last = passed[count - 1]?.sequence ?? Number.POSITIVE_INFINITY;
-  const messages = passed.filter(({ sequence }) => sequence <= last);
-  return { ...page, messages, ...(messages.length < passed.length && { nextAfter: last }) };
 }
 
 function renderPage({ messages, nextAfter, queue }: PeekedPage, options: Options): string {

@@ -2,12 +2,12 @@
  * Expands short message ids, which are the first eight or more characters of an id. The cluster indexes only whole ids,
  * so the expansion lists the messages. It always lists all of them, because a later one can make a short id ambiguous.
  */
-import type { ClusterClient, PeekState } from "@kqueuey/client";
+import type { ClusterClient, DeadLetterSelection, PeekState } from "@kqueuey/client";
 import { type ErrorCode, KQueueyError } from "@kqueuey/contract";
 
 /** The messages among which a short id must be unique. */
 export interface IdScope {
-  readonly queue: string;
+  readonly from: string | DeadLetterSelection;
   /** A state after the first is skipped if the queue does not have it, or if the caller may not read it. */
   readonly states: readonly PeekState[];
   /** Names those messages in an error. */
@@ -28,7 +28,7 @@ export async function expandId(
   signal: AbortSignal,
 ): Promise<string> {
   const description = `the messages, dead letters and history of ${queue}`;
-  const scope: IdScope = { queue, states: ["all", "dead", "finished"], description };
+  const scope: IdScope = { from: queue, states: ["all", "dead", "finished"], description };
   const [expanded = id] = await expandIds(client, scope, [id], signal);
   return expanded;
 }
@@ -62,7 +62,7 @@ export async function expandIds(
 
 async function* listIds(
   client: ClusterClient,
-  { queue, states }: IdScope,
+  { from, states, description }: IdScope,
   state: PeekState,
   signal: AbortSignal,
 ): AsyncGenerator<string> {
@@ -70,7 +70,7 @@ async function* listIds(
   for (let pages = 0; pages < PAGES_MAX; pages++) {
     const isOptional = pages === 0 && state !== states[0];
     const page = await client
-      .peekMessages(queue, { state, after, limit: PAGE_SIZE, bodyBytes: 0, signal })
+      .peekMessages(from, { state, after, limit: PAGE_SIZE, bodyBytes: 0, signal })
       .catch((error: unknown) => {
         if (isOptional && KQueueyError.is(error) && SKIPPED.includes(error.code)) return undefined;
         throw error;
@@ -80,7 +80,9 @@ async function* listIds(
     if (page.nextAfter === undefined) return;
     after = page.nextAfter;
   }
-  throw refusal(`queue ${queue} has too many messages to check that a short id is unique`);
+  throw refusal(
+    `there are too many messages to check that a short id is unique among ${description}`,
+  );
 }
 
 function refusal(problem: string): KQueueyError {

@@ -1,5 +1,6 @@
 /** `kqueuey queue list`: lists queues with their message counts. */
 import type { ClusterClient, QueueDescription } from "@kqueuey/client";
+import type { Amount } from "@kqueuey/client/shared";
 import { KQueueyError, ownerOfManagedQueue } from "@kqueuey/contract";
 import type { Command } from "commander";
 import {
@@ -80,17 +81,45 @@ async function readRows(
   const describe = (name: string): Promise<QueueDescription> =>
     client.describeQueue(name, { signal });
   const queues = await describeAll(names, (name) => describe(name).catch(ignoreDeleted));
-  // A dead-letter queue may lack the prefix, or be hidden from the caller.
-  const unlisted = new Set(queues.flatMap(({ attributes }) => attributes.deadLetter?.queue ?? []));
-  for (const name of names) unlisted.delete(name);
-  const others = await describeAll([...unlisted], (name) =>
-    describe(name).catch(ignoreUnlessCancelled),
+  const sizes = new Map(queues.map((queue) => [queue.name, sizeOf(queue)]));
+  // A dead-letter queue may be shared, lack the prefix, or be hidden from the caller.
+  const stores = new Set(queues.flatMap(({ attributes }) => attributes.deadLetter?.queue ?? []));
+  const uncounted = [...stores].filter(
+    (store) => ownerOfManagedQueue(store) === undefined || !sizes.has(store),
   );
-  const sizes = new Map([...queues, ...others].map((queue) => [queue.name, sizeOf(queue)]));
+  const counters = new Map(
+    await describeAll(uncounted, async (store) => {
+      const counter = await readCounter(client, store, signal).catch(ignoreUnlessCancelled);
+      return [store, counter] as const;
+    }),
+  );
   return queues.map((queue) => {
-    const source = { name: queue.name, deadLetterQueue: queue.attributes.deadLetter?.queue };
-    return { queue, deadLetters: countDeadLetters(source, (store) => sizes.get(store)) };
+    const { name, attributes } = queue;
+    const source = { name, deadLetterQueue: attributes.deadLetter?.queue };
+    const deadLetters = countDeadLetters(source, (store) =>
+      counters.has(store)
+        ? counters.get(store)?.(name)
+        : { count: sizes.get(store) ?? 0, isExact: true },
+    );
+    return { queue, deadLetters };
   });
+}
+
+/** Returns a function that counts one source's dead letters in a store. Older nodes give only an upper bound. */
+async function readCounter(
+  client: ClusterClient,
+  store: string,
+  signal: AbortSignal,
+): Promise<(source: string) => Amount> {
+  try {
+    const { sources } = await client.describeDeadLetters({ store }, { signal });
+    const counts = new Map(sources.map(({ source, count }) => [source, count]));
+    return (source) => ({ count: counts.get(source) ?? 0, isExact: true });
+  } catch (error) {
+    if (!KQueueyError.is(error) || error.code !== "UNSUPPORTED") throw error;
+    const count = sizeOf(await client.describeQueue(store, { signal }));
+    return () => ({ count, isExact: count === 0 });
+  }
 }
 
 async function allNames(
@@ -109,11 +138,11 @@ async function allNames(
   return names;
 }
 
-async function describeAll(
+async function describeAll<Description>(
   names: readonly string[],
-  describe: (name: string) => Promise<QueueDescription | undefined>,
-): Promise<readonly QueueDescription[]> {
-  const queues: QueueDescription[] = [];
+  describe: (name: string) => Promise<Description | undefined>,
+): Promise<readonly Description[]> {
+  const queues: Description[] = [];
   for (let at = 0; at < names.length; at += DESCRIPTIONS_IN_FLIGHT) {
     const batch = names.slice(at, at + DESCRIPTIONS_IN_FLIGHT);
     const described = await Promise.all(batch.map(describe));
