@@ -58,6 +58,6 @@ test("a change whose response was lost has an unknown outcome if its retry meets
     return 1;
   });
   const failure = client.purgeDeadLetters(SELECTION).catch((error: unknown) => error);
-  await kq.advance("2s");
+  await kq.advance(2_000);
   expect(await failure).toMatchObject({ code: "OUTCOME_UNKNOWN" });
 });
