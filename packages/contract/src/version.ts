@@ -162,6 +162,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
     schemas: "f5a6d92642a802c1",
     summary:
       "Findings, GetQueueHealth, the failed messages of a queue, " +
-      "selections and exact counts of dead letters, and what a move task has left.",
+      "selections and exact counts of dead letters, what a move task has left, " +
+      "and whether a managed queue has its own retention.",
   },
 ];

@@ -1,5 +1,5 @@
 /**
- * Pins the checkpoints of feature levels 6 to 9 for states that the recorded data directories lack, because they are
+ * Pins the checkpoints of feature level 6 and later for states that the recorded data directories lack, because they are
  * brief, or need an upgrade, access keys or a shortage of memory. Released versions have written these checkpoints, so
  * an existing row must never change.
  */
@@ -71,6 +71,7 @@ lease extended by a grace       424    016bc90b
 overtaken follow-up             579    f1889dc1
 outbox order in a slot          388    c63b9b8a
 children and an heir            521    027ac6de
+retention mark                  325    ca415d5b
 `;
 
 const RAISE = { op: "raise", level: 6 } as const;
@@ -358,6 +359,15 @@ const STATES: Readonly<Record<string, () => Driver>> = {
     for (const messages of [[], [{ target: 50, inheritsParent: true } as const]])
       driver.job({ op: "complete", queue: 1, lease: driver.leaseOne(), messages });
     expect(driver.machine.unreported.isEmpty).toBe(false);
+    return driver;
+  },
+  "retention mark"() {
+    const driver = withQueue({ retentionMs: 30 * 86_400_000 }, 11);
+    driver.send({}, {});
+    const extra = new Map([["kqueuey.retention", "inherited"]]);
+    driver.run([{ op: "set", queue: 1, attributes: { retentionMs: 14 * 86_400_000 }, extra }]);
+    driver.advance(15 * 86_400_000);
+    expect(driver.depth()).toEqual([2, 0, 0]);
     return driver;
   },
 };

@@ -195,6 +195,7 @@ clearReports                    32     12e13a04  11             1           []  
 completeBatch                   89     1108b68c  11             3           [69]          3
 startMove, plan                 72     6622b936  12             1           []            3
 changeMessage, destination      30     9647b0fb  12             1           []            5
+syncQueue, retention origin     105    9f7de80a  12             1           []            3
 `;
 
 /** The retry record of each kind of command, except for a receive, whose retry depends on its leases. */

@@ -474,6 +474,9 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
     },
   }),
   "changeMessage, destination": encodeJobCommand({ action: "retry", destination: 2, ...change }),
+  "syncQueue, retention origin": syncQueue(queue, 1, {
+    extra: new Map([["kqueuey.retention", "inherited"]]),
+  }),
 };
 
 /** Returns the cells of a table whose columns are separated by two or more spaces, without its heading. */

@@ -84,6 +84,7 @@ export class Admin {
       attributes: attributesOf(result.attributes),
       tags: { ...result.tags },
       ...(result.awsAttributes.length > 0 && { awsAttributes: result.awsAttributes }),
+      ...(result.hasOwnRetention && { hasOwnRetention: true }),
       available: result.available,
       inFlight: result.inFlight,
       delayed: result.delayed,

@@ -133,6 +133,23 @@ test("a shorter retention counts the messages that it then deletes", async () =>
   expect(await textsIn(client, "q")).toEqual(["new"]);
 });
 
+test("a longer retention of a managed queue counts the dead letters that its inherited period has spared", async () => {
+  const dayMs = 86_400_000;
+  const cluster = await start({ attempts: 1 });
+  const { kq, client, reader } = cluster;
+  await deadLetter(cluster, "q", ["old"]);
+  await client.setQueueAttributes("q", { retentionMs: 4 * dayMs });
+  await deadLetter(cluster, "q", ["new"]);
+  await kq.advance(21 * dayMs);
+  expect(await textsIn(client, "q.dead")).toEqual(["old"]);
+  const describe = (days: number) => describeRetentionChange(reader, "q.dead", days * dayMs);
+  for (const harmless of [0, 14, 30]) expect(await describe(harmless)).toBeUndefined();
+  expect(await describe(20)).toContain("deletes up to 1 dead letter at once");
+  await client.setQueueAttributes("q.dead", { retentionMs: 20 * dayMs });
+  await kq.advance("3s");
+  expect(await textsIn(client, "q.dead")).toEqual([]);
+});
+
 test("a count that is refused or unavailable does not prevent the action, but a missing queue does", async () => {
   const { reader, describe } = await startWithBacklog();
   for (const code of ["ACCESS_DENIED", "UNAVAILABLE"] as const) {

@@ -87,7 +87,10 @@ export async function describeRetentionChange(
 ): Promise<string | undefined> {
   const { attributes } = await reader.describeQueue({ queue, omitCounts: true });
   const currentMs = (attributes && withRetentionOff(attributes).retentionMs) ?? 0;
-  if (!isShorterRetention(retentionMs, currentMs)) return undefined;
+  // Even a longer period of a managed queue applies to the old dead letters that an inherited period has spared.
+  const endsExemption =
+    ownerOfManagedQueue(queue) !== undefined && ![0, currentMs].includes(retentionMs);
+  if (!endsExemption && !isShorterRetention(retentionMs, currentMs)) return undefined;
   const description = await reader.describeQueue({ queue });
   const size = sizeOf(description);
   if (size === 0) return undefined;

@@ -68,6 +68,8 @@ export interface QueueDescription {
   };
   /** The names of the attributes that only the SQS API can read, such as `Policy`. Absent if there are none. */
   readonly awsAttributes?: readonly string[];
+  /** Set for a managed dead-letter queue whose retention a user has set, so that it no longer follows its owner. */
+  readonly hasOwnRetention?: true;
 }
 
 /** One partition of a queue, and its message counts. */

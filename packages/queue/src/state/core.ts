@@ -195,6 +195,11 @@ export class Core {
     return queue.attributes.retentionMs !== RETENTION_OFF_MS || !this.rules.retentionCanBeOff;
   }
 
+  /** Whether the retention period of its queue applies to a message. */
+  isUnderRetention({ queue, firstSequence }: QueuePage, position: number): boolean {
+    return this.hasRetention(queue) && firstSequence + position >= queue.retentionMark;
+  }
+
   /** A lower bound of the second in which the next message outlives its retention period. */
   get retentionDue(): number {
     return this.retentionTimers.dueAt;

@@ -500,6 +500,8 @@ export interface Broker
       readonly attributes: QueueAttributeChanges;
       readonly extra: Readonly<Record<string, string>>;
       readonly tags?: Readonly<Record<string, string | undefined>>;
+      /** Set for an API whose tools write back the values that they have read, which is no choice of a user. */
+      readonly mayWriteBack?: boolean;
     },
   ): Promise<void>;
   /**

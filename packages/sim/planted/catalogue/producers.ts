@@ -17,6 +17,7 @@ const ALWAYS = 10_000;
 const MANAGED_QUEUES = "queue/src/apply/catalogue/managed-queues.ts";
 const STORE_COPIES = "queue/src/apply/topics/store-copies.ts";
 const WITH_ITS_OWNER = "a managed dead-letter queue is deleted with its owner";
+const NOT_SOONER = "no stored dead letter expires sooner because its owner changed";
 const BATCH_ONCE = "a batch is stored once for as long as its key may be repeated";
 const OWNED = "a result belongs to the access key that sent its message";
 /** Keys are repeated long after a sealed partition may forget ordinary request ids. */
@@ -38,6 +39,18 @@ function withManagedChurn(plan: Plan): Plan {
     managedQueues: ALWAYS,
   };
   return withRare(withLoad(faultFree(plan), load), { otherKinds: 5_000 });
+}
+
+/** Dead letters pile up in a managed queue, while the retention period of its owner keeps changing. */
+function withRetentionChanges(plan: Plan): Plan {
+  const load = {
+    managedQueues: ALWAYS,
+    retentionPauseMs: 200,
+    senders: 1,
+    sendMax: 1,
+    waitMsMax: 100,
+  };
+  return withRates(withLoad(withDeadLetterQueue(plan), load), { abandon: ALWAYS });
 }
 
 /** Every send has a batch key, and the queue keeps changing its partitions. */
@@ -92,6 +105,34 @@ export const PRODUCER_BUGS: readonly PlantedBug[] = [
       return withRates(withLoad(base, load), { abandon: ALWAYS });
     },
     seedsMax: 15,
+  },
+  {
+    name: "shorter-inherited-retention-sets-no-mark",
+    promise: NOT_SOONER,
+    patches: [
+      {
+        file: "queue/src/apply/messages/retention-mark.ts",
+        find: "queue.retentionMark = queue.nextSequence;",
+        replace: "",
+      },
+    ],
+    caughtBy: ["inherited-retention"],
+    plan: (plan) => withRetentionChanges(withDataGroups(plan)),
+    seedsMax: 10,
+  },
+  {
+    name: "checkpoint-loses-the-retention-mark",
+    promise: NOT_SOONER,
+    patches: [
+      {
+        file: "queue/src/state/queue.ts",
+        find: "writer.u48(this.retentionMark);",
+        replace: "writer.u48(1);",
+      },
+    ],
+    caughtBy: ["inherited-retention"],
+    plan: (plan) => withRetentionChanges(faultFree(plan)),
+    seedsMax: 10,
   },
   {
     name: "batch-key-skips-a-quiet-partition",

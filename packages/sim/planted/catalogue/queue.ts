@@ -279,7 +279,7 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/dead-letters/dead-letter.ts",
-        find: "origin: core.hasRetention(queue)",
+        find: "origin: core.isUnderRetention(page, position)",
         replace: "origin: core.now >= 0",
       },
     ],

@@ -14,6 +14,12 @@ import type { Moment, Queue } from "./model.ts";
 import { type AuditedOutcome, done, rejected } from "./outcome.ts";
 import { Subscriptions } from "./topics/subscriptions.ts";
 
+/** What the model knows about the retention of a queue that has been created. */
+export interface Retention {
+  readonly ms: number;
+  readonly texts: Map<string, string | undefined>;
+}
+
 interface RemoteQueue {
   /** 0 while the name is only reserved. */
   version: number;
@@ -58,7 +64,13 @@ export class RemoteQueues {
     return this.#queues.get(id)?.retentionMs;
   }
 
-  /** Changes the retention period without a command, as the upgrade to feature level 10 does. */
+  /** Returns undefined while the name is only reserved. */
+  retentionOf(id: number): Retention | undefined {
+    const { version, retentionMs: ms = 0, texts } = must(this.#queues.get(id), "a remote queue");
+    return version === 0 ? undefined : { ms, texts };
+  }
+
+  /** Changes the retention period of a managed queue without a command of its own. */
   setRetention(id: number, retentionMs: number): void {
     const queue = must(this.#queues.get(id), "a remote queue");
     queue.retentionMs = retentionMs;

@@ -4,10 +4,11 @@
  * "Testing Shared Memories", 1997). The zone of a write and its reads runs from the earliest completion to the latest
  * invocation.
  */
-import { RETENTION_OFF_MS } from "@kqueuey/queue";
 import type { AttributeValues } from "../history/event.ts";
 import type { History } from "../history/history.ts";
 import type { HistoryCheck } from "./history-checker.ts";
+
+const INHERITED_MS_MIN = 14 * 86_400_000;
 
 interface Zone {
   readonly value: number;
@@ -63,11 +64,12 @@ function registersOf(history: History): Map<string, Register> {
     for (const [attribute, value] of numbersOf(operation.attributes)) {
       recordWrite(of(operation.queue, attribute), value, write);
     }
-    if (operation.kind === "create" && operation.attributes["retentionMs"] === RETENTION_OFF_MS) {
-      // From level 10, the cluster itself may turn off the retention of the managed queue of such an owner, once.
+    const ownerMs = operation.attributes["retentionMs"];
+    if (ownerMs !== undefined && (operation.kind === "set" || ownerMs > INHERITED_MS_MIN)) {
+      // The managed queue of this owner may inherit the period, and its own group learns that later.
       const implied = { ...write, end: Number.POSITIVE_INFINITY, certain: false };
       const managed = operation.queue.replace(/(?:\.fifo)?$/, ".dead$&");
-      recordWrite(of(managed, "retentionMs"), RETENTION_OFF_MS, implied);
+      recordWrite(of(managed, "retentionMs"), Math.max(INHERITED_MS_MIN, ownerMs), implied);
     }
   }
   for (const { invoked, completed } of calls) {

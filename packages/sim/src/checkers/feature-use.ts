@@ -22,6 +22,8 @@ const FEATURES: Readonly<Record<string, Evidence>> = {
   "fair queues": ({ fairRules }) => fairRules.choices.length > 0,
   "dead letters": hasMessage(({ source }) => source !== 0),
   "managed dead-letter queues": hasMessage(({ source, queue }) => source !== 0 && queue.isManaged),
+  "letters below a retention mark": ({ allQueues }) =>
+    [...allQueues.values()].some(({ hasSparedMessages }) => hasSparedMessages),
   "move tasks": ({ moves }) => moves.all.some(({ moved }) => moved > 0),
   schedules: ({ schedules }) => schedules.runs.length > 0,
   "stored batches": hasMessage(({ entry, offset }, auditor) =>

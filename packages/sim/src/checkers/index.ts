@@ -14,6 +14,7 @@ import { FifoOrder } from "./fifo-order.ts";
 import { GroupLock } from "./group-lock.ts";
 import { GroupTurns } from "./group-turns.ts";
 import { HistoryChecker } from "./history-checker.ts";
+import { InheritedRetention } from "./inherited-retention.ts";
 import { LeaseExpiry } from "./lease-expiry.ts";
 import { LinearizableReads } from "./linearizable-reads.ts";
 import { liveLease } from "./live-lease.ts";
@@ -69,6 +70,7 @@ export function checkersOfGroup(auditor: Auditor, options: CheckerOptions): Chec
     new AuditedDelays(auditor),
     new AuditedDeadLetters(auditor),
     new ManagedQueues(auditor),
+    new InheritedRetention(auditor),
     new AuditedMoves(auditor),
     new FifoOrder(auditor),
     new GroupLock(auditor),

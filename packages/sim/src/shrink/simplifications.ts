@@ -259,6 +259,7 @@ function lowerRates(plan: Plan): Plan[] {
     { ...plan, workload: unpaused },
     { ...plan, workload: unmanaged },
     unkeyed,
+    changed(plan, { retentionPauseMs: undefined }),
   ].filter((each) => !isEqual(each, plan));
   return [...common, ...changes(plan, [{ rates: NO_RATES, purge: 0 }, { purge: 0 }, ...single])];
 }

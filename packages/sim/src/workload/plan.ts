@@ -139,6 +139,8 @@ export interface WorkloadPlan {
   readonly movers: number;
   /** The probability, out of 10,000, that a dead-letter queue is a managed one. The default is 0. */
   readonly managedQueues?: number;
+  /** The longest pause between two changes of an owner's retention period. If absent, no client changes one. */
+  readonly retentionPauseMs?: number | undefined;
   /** If absent, no send has a batch key. */
   readonly batchKeys?: BatchKeyRates | undefined;
   /** If true, most receives are those of workers that claim last attempts and report crashes. */
@@ -214,6 +216,7 @@ export function drawWorkload(random: Prng): WorkloadPlan {
     movers: random.chance(1, 3) ? random.between(1, 2) : 0,
     managedQueues: random.pick([0, 5_000, 10_000]),
     batchKeys: drawBatchKeys(random),
+    retentionPauseMs: random.pick([300, 1_000]),
   };
 }
 

@@ -18,6 +18,7 @@ import type { WorkloadPlan } from "./plan.ts";
 import { createPlannedQueues } from "./planned-queues.ts";
 import { Reader } from "./reader.ts";
 import { RequestIds } from "./request-ids.ts";
+import { startRetentionChanger } from "./retention-changer.ts";
 import { Sender } from "./sender.ts";
 import { Worker } from "./worker.ts";
 
@@ -78,6 +79,7 @@ export class Workload {
     for (let i = 0; i < movers; i++) new Mover(context, this.#newClient()).run();
     if (queuePauseMs !== undefined) new Pauser(context, this.#newClient(), queuePauseMs).run();
     if (partitions !== undefined) new Partitioner(context, this.#newClient(), partitions).run();
+    startRetentionChanger(context, () => this.#newClient());
   }
 
   #startSendersAndWorkers(): void {

@@ -35,6 +35,28 @@ test("export never shortens a retention that a node reports as its largest value
   expect(err).toContain("the retention of queue old, because it is at least 49.7 days");
 });
 
+test("export and apply keep whether a managed queue follows the retention of its owner", async () => {
+  let file = "";
+  const { run } = setUp({ readFile: () => Buffer.from(file) });
+  for (const name of ["follows", "own"]) await run("queue", "create", name);
+  await run("queue", "set", "follows", "own", "--retention", "4d");
+  const confirm = async () => (await run("queue", "set", "own.dead", "--retention", "14d")).out;
+  expect([await confirm(), await confirm()]).toEqual([
+    "changed queue own.dead\n",
+    "nothing changed: queue own.dead already has these attributes\n",
+  ]);
+  const { out, err } = await run("export");
+  expect(err).toBe(
+    "warning: this file leaves out the settings of the dead letters of queue own (retention)\n",
+  );
+  for (file of [out, out.replaceAll("retention: 4d", "retention: 30d")])
+    await run("apply", "q.yaml");
+  expect((await run("export")).err).toBe(err);
+  const show = async (name: string) => (await run("queue", "show", name)).out;
+  expect(await show("follows.dead")).toMatch(/retention +30d/i);
+  expect(await show("own.dead")).toMatch(/retention +14d/i);
+});
+
 test("export prints a file without defaults or managed dead-letter queues", async () => {
   const { run } = setUp({ readFile: () => Buffer.from(FILE) });
   expect((await run("export")).out).toBe("queues: {}\n");

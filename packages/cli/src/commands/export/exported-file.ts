@@ -32,7 +32,7 @@ interface Draft {
   readonly omitted: string[];
 }
 
-/** A new managed dead-letter queue keeps messages for as long as its owner does, and at least for this period. */
+/** A managed dead-letter queue that follows its owner keeps messages for as long as the owner does, and at least this long. */
 const MANAGED_RETENTION_MS = 14 * 86_400_000;
 
 /** Returns the file for an inventory. */
@@ -157,10 +157,13 @@ function omitManagedSettings(draft: Draft, queue: StoredQueue, owner: StoredQueu
     deduplicationScope: FIFO_DEFAULTS.deduplicationScope,
   };
   const { retentionMs: ownerMs } = owner.attributes;
-  const defaultMs = ownerMs === 0 ? 0 : Math.max(MANAGED_RETENTION_MS, ownerMs);
+  const inheritedMs = ownerMs === 0 ? 0 : Math.max(MANAGED_RETENTION_MS, ownerMs);
+  // Below feature level 11, the period can differ from the owner's although nothing records that a user has set it.
+  const isInherited =
+    queue.hasOwnRetention !== true && queue.attributes.retentionMs === inheritedMs;
   const changed = Object.entries({
     ...queueSettings(queue.name, { ...queue.attributes, fifo }),
-    retention: queue.attributes.retentionMs === defaultMs ? undefined : true,
+    retention: isInherited ? undefined : true,
     attempts: undefined,
   })
     .filter(([, value]) => value !== undefined)

@@ -119,7 +119,7 @@ async function setQueue(
     json: { queue: name, changed: Object.keys(all) },
     text: `changed queue ${name}\n${describeKeptBursts(options, all)}${progress}`,
     unchanged:
-      hasSameFields(before, after, ["attributes", "raftGroup"]) &&
+      hasSameFields(before, after, ["attributes", "raftGroup", "hasOwnRetention"]) &&
       `queue ${name} already has these attributes\n${progress}`,
   });
 }

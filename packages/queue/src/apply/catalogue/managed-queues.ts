@@ -8,11 +8,7 @@
 import type { GroupId } from "@kqueuey/base";
 import type { RejectionReason } from "../../format/commands/outcome.ts";
 import { type QueueId, queueId } from "../../format/ids.ts";
-import {
-  DEFAULT_ATTRIBUTES,
-  type QueueAttributes,
-  RETENTION_OFF_MS,
-} from "../../format/queues/attributes.ts";
+import { DEFAULT_ATTRIBUTES, type QueueAttributes } from "../../format/queues/attributes.ts";
 import type { CatalogueRecord, Creation } from "../../state/catalogue/catalogue.ts";
 import type { Core } from "../../state/core.ts";
 
@@ -20,7 +16,7 @@ import type { Core } from "../../state/core.ts";
 export const MANAGED_QUEUE_ID: QueueId = queueId(2 ** 48 - 2);
 
 /** The shortest default retention period of a managed queue. It is the longest one that Amazon SQS allows. */
-const RETENTION_MS = 14 * 86_400_000;
+export const MANAGED_RETENTION_MS_MIN: number = 14 * 86_400_000;
 /** The name of a cluster setting may have the same suffix, but starts with a slash. */
 const MANAGED_NAME = /^([\w-]+)\.dead(\.fifo)?$/;
 
@@ -29,9 +25,9 @@ export function isManagedQueue(name: string): boolean {
   return MANAGED_NAME.test(name);
 }
 
-/** Returns the retention period of a new managed queue, which keeps a message at least as long as its owner does. */
+/** Returns the retention period that a managed queue inherits. It keeps a message at least as long as its owner does. */
 export function managedRetentionMs(ownerRetentionMs: number): number {
-  return Math.max(RETENTION_MS, ownerRetentionMs);
+  return Math.max(MANAGED_RETENTION_MS_MIN, ownerRetentionMs);
 }
 
 /** Returns the attributes in which a new managed queue differs from the defaults. */
@@ -79,35 +75,6 @@ export function reserveWithManagedQueue(
   return catalogue.reserve({ name, group, creation: { ...creation, attributes } });
 }
 
-/**
- * Turns off the retention of each managed queue that has 14 days although its owner has no retention. Below the level
- * at which the retention can be off, a reservation gives every managed queue that period.
- */
-export function keepDeadLetters(core: Core): void {
-  const { catalogue } = core;
-  for (const record of catalogue.units()) {
-    if (record.state === "deleting" || !isManagedQueue(record.name)) continue;
-    const owner = catalogue.byName(ownerNameOf(record.name));
-    if (owner === undefined || core.attributesOf(owner)?.retentionMs !== RETENTION_OFF_MS) continue;
-    if (core.attributesOf(record)?.retentionMs !== RETENTION_MS) continue;
-    const { remote, creation } = record;
-    const queue = core.queues.get(record.queueId);
-    if (creation !== undefined) {
-      const attributes = { ...creation.attributes, retentionMs: RETENTION_OFF_MS };
-      catalogue.setCreation(record, { ...creation, attributes });
-    }
-    if (remote !== undefined) {
-      const attributes = { ...remote.definition.attributes, retentionMs: RETENTION_OFF_MS };
-      const definition = { ...remote.definition, attributes };
-      catalogue.setRemote(record, { ...remote, definition, version: remote.version + 1 });
-    } else if (queue !== undefined) {
-      core.touch(queue);
-      queue.attributes = { ...queue.attributes, retentionMs: RETENTION_OFF_MS };
-    }
-    core.queueChanges += 1;
-  }
-}
-
 /** Starts the deletion of the managed queue of a queue that is being deleted, if it has one. */
 export function deleteManagedQueue(core: Core, owner: CatalogueRecord): void {
   const { catalogue } = core;
@@ -124,7 +91,8 @@ export function deleteManagedQueue(core: Core, owner: CatalogueRecord): void {
   }
 }
 
-function ownerNameOf(managed: string): string {
+/** Returns the name of the owner of a managed queue. Any other name is returned unchanged. */
+export function ownerNameOf(managed: string): string {
   return managed.replace(MANAGED_NAME, "$1$2");
 }
 

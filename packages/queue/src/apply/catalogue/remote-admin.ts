@@ -85,7 +85,7 @@ function create(core: Core, call: Call, record: CatalogueRecord): void {
 
 function update(core: Core, call: Call, record: CatalogueRecord, remote: RemoteQueue): void {
   const { definition: before } = remote;
-  const changes = readUpdate(core, call, before);
+  const changes = readUpdate(core, call, record.name, before);
   if (changes === undefined) return;
   const isPaused = call.hasMore ? call.u8() === PAUSE_FLAG.pause : undefined;
   if (isPaused === (before.pausedAtMs !== undefined)) {

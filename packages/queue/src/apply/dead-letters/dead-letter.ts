@@ -181,7 +181,7 @@ export function moveToDeadLetterQueue(
   const origin = originFor(page, position);
   const arrival: Arrival = {
     // Without a retention period in its source, a message can be older than that of its target.
-    origin: core.hasRetention(queue)
+    origin: core.isUnderRetention(page, position)
       ? origin
       : { ...origin, enqueuedSecond: Math.floor(core.now / 1_000) },
     firstReceived: page.firstReceived(position),

@@ -1,10 +1,12 @@
 /** Routes each command kind to the function that applies it. */
 
 import type { CommandKind } from "../../format/commands/command.ts";
+import type { QueueId } from "../../format/ids.ts";
 import type { Core } from "../../state/core.ts";
 import type { Call } from "../call.ts";
 import { applyCatalogueStep, applyReserve } from "../catalogue/catalogue-steps.ts";
 import { applyAdvancePartition, applyPartitionQueue } from "../catalogue/generations.ts";
+import { inheritRetention } from "../catalogue/managed-retention.ts";
 import { applyConfirmSync, applyToRemoteQueue } from "../catalogue/remote-admin.ts";
 import {
   applyArchiveCounts,
@@ -73,8 +75,8 @@ const APPLY: Readonly<Record<CommandKind, Apply>> = {
   startMove: applyStartMove,
   cancelMove: applyCancelMove,
   reserveQueue: applyReserve,
-  createQueue: remoteOrLocal(applyCreate),
-  setQueue: remoteOrLocal(applySet),
+  createQueue: withInheritance(remoteOrLocal(applyCreate)),
+  setQueue: withInheritance(remoteOrLocal(applySet)),
   purgeQueue: remoteOrLocal(applyPurge),
   confirmQueue: remoteOrLocal(applyCatalogueStep),
   markDeleting: remoteOrLocal(applyCatalogueStep),
@@ -134,8 +136,16 @@ export function dispatch(core: Core, call: Call, execute: Execute): void {
   APPLY[kind](core, call, execute);
 }
 
+/** Applies a command that defines a queue, and then passes an owner's retention on to its managed queue. */
+function withInheritance(apply: Execute): Apply {
+  return (core, call) => {
+    apply(core, call);
+    inheritRetention(core, call.queueId as QueueId);
+  };
+}
+
 /** Applies an administrative command with `applyLocally`, unless the queue's messages are in another Raft group. */
-function remoteOrLocal(applyLocally: Execute): Apply {
+function remoteOrLocal(applyLocally: Execute): Execute {
   return (core, call) => {
     if (!applyToRemoteQueue(core, call)) applyLocally(core, call);
   };

@@ -34,6 +34,7 @@ import {
   recordAttemptEnd,
   tryCountInterruption,
 } from "../leases/worker-leases.ts";
+import { oldestSecondFromMark } from "../messages/retention-mark.ts";
 import { deleteMessage, detach, putReady } from "../messages/state-transitions.ts";
 import { stepMoves } from "../moves/move.ts";
 import { awaitsDelayChange, continueDelayChanges } from "../queues/fifo-delay.ts";
@@ -119,13 +120,14 @@ function enforceRetention(core: Core, steps: number): number {
       const queue = core.queues.get(id);
       if (queue === undefined || queue.topic !== undefined) return Number.POSITIVE_INFINITY;
       // The timer stays, because it makes the leader of a group with messages keep the cluster time up to date.
-      if (!core.hasRetention(queue))
-        return queue.stored > 0 ? second + queue.retentionSeconds : Number.POSITIVE_INFINITY;
+      const idle = queue.stored > 0 ? second + queue.retentionSeconds : Number.POSITIVE_INFINITY;
+      if (!core.hasRetention(queue)) return idle;
       left = enforceQueueRetention(core, queue, {
         before: core.retentionClock.add(second, -queue.retentionSeconds),
         steps: left,
       });
       if (left < 0) return second;
+      if (queue.retentionMark > 0 && queue.oldestSecond === Number.POSITIVE_INFINITY) return idle;
       return core.retentionClock.add(queue.oldestSecond, queue.retentionSeconds + 1);
     });
     if (left < 0) return 0;
@@ -149,7 +151,8 @@ function expireFifoRecords(core: Core): boolean {
 }
 
 /**
- * Deletes the queue's messages enqueued before the second `before`. Returns the remaining steps, or -1 if they ran out.
+ * Deletes the queue's messages enqueued before the second `before`, except those below its retention mark. Returns the
+ * remaining steps, or -1 if they ran out.
  */
 function enforceQueueRetention(
   core: Core,
@@ -159,13 +162,13 @@ function enforceQueueRetention(
   let left = task.steps;
   if (queue.oldestSecond >= task.before) return left;
   let oldest = Number.POSITIVE_INFINITY;
-  for (let index = 0; index < queue.pages.length; ) {
+  for (let index = queue.pages.indexAfter(queue.retentionMark - 1); index < queue.pages.length; ) {
     const page = must(queue.pages.at(index), "page of a queue");
     if (page.oldestSecond < task.before && countInOutbox(core, page) < page.live) {
       left = enforcePageRetention(core, page, { before: task.before, steps: left });
       if (left < 0) return -1;
     }
-    if (page.live > 0) oldest = Math.min(oldest, page.oldestSecond);
+    if (page.live > 0) oldest = Math.min(oldest, oldestSecondFromMark(page));
     // If the page was freed with its last message, the next page is now at this position.
     if (queue.pages.at(index) === page) index += 1;
   }
@@ -184,7 +187,7 @@ function enforcePageRetention(
     const state = page.state(position);
     if (state === STATE.dead) continue;
     const second = page.enqueuedSecond(position);
-    if (second >= task.before || state === STATE.outbox) {
+    if (second >= task.before || state === STATE.outbox || !core.isUnderRetention(page, position)) {
       oldest = Math.min(oldest, second);
       continue;
     }

@@ -124,7 +124,7 @@ export function outlivesRetention(
   position: number,
   time: number,
 ): boolean {
-  if (!core.hasRetention(page.queue)) return false;
+  if (!core.isUnderRetention(page, position)) return false;
   return (
     time >=
     core.retentionClock.add(page.enqueuedSecond(position), page.queue.retentionSeconds) * 1_000

@@ -4,7 +4,7 @@ import type { RuleName } from "../../format/level-rules.ts";
 import { firstLevelWith, rulesOf } from "../../format/level-rules.ts";
 import { LEVEL_MIN } from "../../format/limits.ts";
 import type { Core } from "../../state/core.ts";
-import { keepDeadLetters } from "../catalogue/managed-queues.ts";
+import { keepDeadLetters, startInheriting } from "../catalogue/managed-retention.ts";
 import { convertParking } from "../limits/parking.ts";
 import { passAllSlotsOn } from "../partitions/sealed.ts";
 
@@ -16,6 +16,7 @@ export function raiseLevel(core: Core, level: number): void {
   if (core.rules.replicatesParking && !before.replicatesParking) convertParking(core);
   if (core.rules.tracksKeyedSends && !before.tracksKeyedSends) assumeKeyedSends(core);
   if (core.rules.retentionCanBeOff && !before.retentionCanBeOff) keepDeadLetters(core);
+  if (core.rules.inheritsRetention && !before.inheritsRetention) startInheriting(core);
   if (core.rules.storesKeyDigests && !before.storesKeyDigests) core.requests.resetKeyDigests();
   if (core.rules.sealSupersedesSlotResults && !before.sealSupersedesSlotResults)
     passAllSlotsOn(core);

@@ -84,8 +84,7 @@ function update(core: Core, queue: QueueState, version: number, wanted: Wanted):
   if (purges > (queue.synced?.purges ?? purges)) purgeMessages(core, queue);
   // The definition is complete, so a job attribute that it lacks has been turned off.
   const before = withJobs(queue.attributes, undefined);
-  setAttributes(core, queue, changeAttributes(before, definition.attributes));
-  queue.extra = definition.extra;
+  setAttributes(core, queue, changeAttributes(before, definition.attributes), definition.extra);
   queue.tags = definition.tags;
   queue.createdAtMs = definition.createdAtMs;
   queue.modifiedAtMs = definition.modifiedAtMs;

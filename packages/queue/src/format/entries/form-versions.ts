@@ -25,6 +25,7 @@ import { hasFanIn } from "../messages/job-record.ts";
 import { readPartitionQueue } from "../partitions/partition-commands.ts";
 import { decodeAttributes, decodeTexts, type QueueAttributeChanges } from "../queues/attributes.ts";
 import { jobAttributesLevel } from "../queues/job-attributes.ts";
+import { retentionOriginOf } from "../queues/retention-origin.ts";
 import { isTopicName } from "../queues/topic-names.ts";
 import { readStoreRuns } from "../schedules/run-commands.ts";
 import { definitionOf, readPutSchedule } from "../schedules/schedule-commands.ts";
@@ -94,9 +95,13 @@ export function updateVersion(command: Uint8Array, fields: number): number {
   return Math.max(version, reader.remaining > 0 ? 4 : 2);
 }
 
-/** A `syncQueue` needs the version of its attributes, and at least 4, 5 for a partition, or 7 if that keeps groups. */
+/**
+ * A `syncQueue` needs the version of its attributes, and at least 4, 5 for a partition, or 7 if that keeps groups. It
+ * needs version 12 with the origin of a retention period, which a data group below feature level 11 would ignore.
+ */
 export function syncVersion(command: Uint8Array, fields: number): number {
   const { queue, isRetirement } = decodeSyncQueue(new ByteReader(command, fields));
+  if (queue !== undefined && retentionOriginOf(queue.definition.extra) !== undefined) return 12;
   if (queue?.partition?.keepsGroups === true || queue?.subscriptions !== undefined) return 7;
   const isPartition = isRetirement === true || queue?.partition !== undefined;
   return Math.max(attributesVersion(queue?.definition.attributes ?? {}), isPartition ? 5 : 4);

@@ -19,7 +19,6 @@ import {
 import type { Core } from "../../state/core.ts";
 import type { Located } from "../../state/message-location.ts";
 import { findInOutbox, isShipped, messagesOf, purposeOf } from "../../state/outbox-messages.ts";
-import type { QueueState } from "../../state/queue.ts";
 import { OUTAGE_MS_MIN } from "../../state/retention-clock.ts";
 import { envelopeOfCopy } from "../../state/topics/copy-tag.ts";
 import type { ShippedItem } from "../../state/transfers/transfer-state.ts";
@@ -239,7 +238,7 @@ export class TransferView {
     const job = page.job(position);
     const followUp = job?.followUp;
     const ageMs = keepsHistory
-      ? this.#retainedMs(page.queue, origin.enqueuedSecond, nowMs)
+      ? this.#retainedMs(message, nowMs)
       : nowMs - page.visibleAt(position);
     return {
       ...(job !== undefined && { job }),
@@ -259,8 +258,9 @@ export class TransferView {
   }
 
   /** Returns how much of its retention period a message has used. Its target may not have had the same outages. */
-  #retainedMs(queue: QueueState, enqueuedSecond: number, nowMs: number): number {
-    if (!this.#core.hasRetention(queue)) return 0;
+  #retainedMs({ page, position }: Located, nowMs: number): number {
+    if (!this.#core.isUnderRetention(page, position)) return 0;
+    const enqueuedSecond = page.enqueuedSecond(position);
     const { now, retentionClock, rules } = this.#core;
     // The courier can run before the entry that ends an outage has been applied.
     const untilMs = rules.retentionSkipsOutages && nowMs - now >= OUTAGE_MS_MIN ? now : nowMs;

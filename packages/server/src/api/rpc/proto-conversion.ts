@@ -44,7 +44,7 @@ import {
   packedOf,
   withRetentionOff,
 } from "@kqueuey/contract";
-import { RETENTION_OFF_MS } from "@kqueuey/queue";
+import { hasOwnRetention, RETENTION_OFF_MS } from "@kqueuey/queue";
 import type {
   ClusterStatus,
   MoveTask,
@@ -339,6 +339,7 @@ export function toDescribeQueueResponse(
     attributes: toAttributes(description.attributes),
     tags: { ...tags },
     awsAttributes: awsAttributeNames(description.extra),
+    hasOwnRetention: hasOwnRetention(new Map(Object.entries(description.extra))),
     available,
     inFlight,
     delayed,

@@ -26,7 +26,6 @@ import {
   encodeSetQueue,
   MANAGED_QUEUE_ID,
   managedQueueAttributes,
-  managedRetentionMs,
   RETENTION_OFF_MS,
 } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
@@ -63,6 +62,7 @@ import {
 import { proposeStep } from "./catalogue-steps.ts";
 import { contentOfOptions } from "./change-checksum.ts";
 import { differingAttribute } from "./existing-queue.ts";
+import { ManagedRetention } from "./managed-retention.ts";
 import { QueueDeleter } from "./queue-deleter.ts";
 import { QueueDescriber } from "./queue-describer.ts";
 import type { QueuePauses } from "./queue-pauses.ts";
@@ -84,6 +84,7 @@ export class QueueAdmin {
   readonly #deps: QueueAdminDeps | undefined;
   readonly #describer: QueueDescriber;
   readonly #deleter: QueueDeleter;
+  readonly #retention: ManagedRetention;
 
   /** Omit `deps` for settings, which are never paused and stay in group 0. */
   constructor(calls: QueueCalls, deps?: QueueAdminDeps) {
@@ -91,6 +92,7 @@ export class QueueAdmin {
     this.#deps = deps;
     this.#describer = new QueueDescriber(calls, deps?.pauses);
     this.#deleter = new QueueDeleter(calls, deps?.pauses);
+    this.#retention = new ManagedRetention(calls, this.#describer);
   }
 
   create(
@@ -213,22 +215,6 @@ export class QueueAdmin {
     return withTarget(changes, await directory.findAtLeader(name, signal));
   }
 
-  /**
-   * Turns off the retention of the managed queue of an owner whose own retention is about to be turned off, unless a
-   * user has chosen another period for it. The owner is changed last, so that a retry completes an interrupted change.
-   */
-  async #keepDeadLetters({ principal, signal }: CallContext, owner: string): Promise<void> {
-    if (ownerOfManagedQueue(owner) !== undefined) return;
-    const context = { principal, signal };
-    const { retentionMs } = (await this.#describer.definition(context, owner)).attributes;
-    if (retentionMs === RETENTION_OFF_MS) return;
-    const name = managedQueueNameOf(owner);
-    const managed = await this.#describer.definition(context, name).catch(ignoreNotFound);
-    const defaults = [managedRetentionMs(0), managedRetentionMs(retentionMs)];
-    if (managed !== undefined && defaults.includes(managed.attributes.retentionMs))
-      await this.set(context, name, { attributes: { retentionMs: 0 }, extra: {} });
-  }
-
   /** Throws QUEUE_EXISTS unless an existing queue is as requested, and completes an interrupted creation. */
   async #checkExisting(
     context: CallContext,
@@ -264,7 +250,11 @@ export class QueueAdmin {
     return this.#describer.describe(context, name, options);
   }
 
-  async set(context: CallContext, name: string, options: SetOptions): Promise<void> {
+  async set(
+    context: CallContext,
+    name: string,
+    { mayWriteBack = false, ...options }: SetOptions,
+  ): Promise<void> {
     const call = { context, queue: name };
     const policy = async (): Promise<QueueAttributeChanges["deadLetter"]> =>
       (await this.#describer.definition(context, name)).attributes.deadLetter;
@@ -285,8 +275,12 @@ export class QueueAdmin {
       if (jobs !== undefined) await jobChangesOf(this.#calls, call, { jobs });
     }
     const set = this.#calls.onQueue(context, name, async ({ queueId }) => {
-      if (changes.retentionMs === RETENTION_OFF_MS) await this.#keepDeadLetters(context, name);
-      const attributes = await this.#withManagedQueue(context, name, { ...changes, ...jobChanges });
+      const wanted = mayWriteBack
+        ? await this.#retention.withoutWriteBack(context, name, changes)
+        : changes;
+      if (changes.retentionMs === RETENTION_OFF_MS)
+        await this.#retention.keepDeadLetters(context, name);
+      const attributes = await this.#withManagedQueue(context, name, { ...wanted, ...jobChanges });
       const writer = new ByteWriter();
       const header = {
         requestId: this.#calls.ids.make(context, "set", name, (crc) =>
@@ -300,6 +294,7 @@ export class QueueAdmin {
         throw concurrentChangeError(name);
     });
     await set.catch(ifAppliedToDeletedQueue(undefined));
+    if (changes.retentionMs !== undefined) await this.#retention.awaitInheritance(context, name);
   }
 
   async #setPartitions(

@@ -29,7 +29,7 @@ export interface JobRulesDeps {
   deadLetter(message: Message, at: Moment, status?: "expired"): void;
   isExhausted(message: Message): boolean;
   hasDeadLetterQueue(queue: Queue): boolean;
-  hasRetention(queue: Queue): boolean;
+  isUnderRetention(message: Message): boolean;
 }
 
 /** Applies the rules of job control to single messages. */
@@ -242,12 +242,9 @@ export function isFresh(message: Message): boolean {
 }
 
 /** Whether the message's retention period ends by the cluster time `time`. */
-export function outlivesRetention(
-  rules: JobRulesDeps,
-  { queue, enqueuedSecond }: Message,
-  time: number,
-): boolean {
-  if (!rules.hasRetention(queue)) return false;
+export function outlivesRetention(rules: JobRulesDeps, message: Message, time: number): boolean {
+  if (!rules.isUnderRetention(message)) return false;
+  const { queue, enqueuedSecond } = message;
   return time >= (enqueuedSecond + Math.ceil(queue.number("retentionMs") / 1_000)) * 1_000;
 }
 

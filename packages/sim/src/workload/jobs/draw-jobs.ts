@@ -86,6 +86,7 @@ function drawJobWorkload(random: Prng, { partitions }: WorkloadPlan, unique: num
       },
     },
     managedQueues: 6_500,
+    retentionPauseMs: 1_000,
     batchKeys: drawBatchKeys(random),
     ...(partitions !== undefined && { partitions: { ...partitions, anonymous: 0 } }),
   };

@@ -52,7 +52,7 @@ export type DescribeDeadLettersRequest = Message<"kqueuey.v1.DescribeDeadLetters
 
   /**
    * Set this if the selection is to be deleted. A `queue` that would mean the letters that it holds is then refused as
-   * ambiguous too.
+   * ambiguous too. A queue that is its own dead-letter queue is refused, because its failed messages stay live.
    */
   isForPurge: boolean;
 };

@@ -23,7 +23,7 @@ export const setQueueAttributes: SqsAction = async (call, input) => {
   await checkDeadLetterTarget(call, name, changes);
   const { attributes, extra } = changes;
   await call.broker
-    .setQueueAttributes(call.context, name, { attributes, extra })
+    .setQueueAttributes(call.context, name, { attributes, extra, mayWriteBack: true })
     .catch((error: unknown) => {
       throw adviseOnScope(error, name);
     });
