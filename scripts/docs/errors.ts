@@ -5,6 +5,7 @@ import { code, table } from "./markdown.ts";
 
 /** The type makes the compiler reject a new reason that has no description. */
 const REASONS: Readonly<Record<ErrorReason, string>> = {
+  "ambiguous-name": "The name could mean a queue's own dead letters, or those that it holds.",
   "backlog-full": "The backlog of a matching subscription is at its limit.",
   "batch-changed": "A [batch key](native.md#batch-keys) was used for a different batch.",
   "batch-expired":

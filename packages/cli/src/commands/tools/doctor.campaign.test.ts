@@ -115,7 +115,7 @@ test("doctor warns about dead letters and a blocked group, and notes a queue wit
   expect(out).toMatch(/^WARN +queues +mail.fifo may have a blocked message group: 1 available/m);
   expect(out).toMatch(/^WARN +queues +orders-dead holds 2 dead letters$/m);
   expect(out).toMatch(/^NOTE +queues +reports: no worker is receiving \(1 waiting/m);
-  expect(out).toContain("kqueuey dlq list orders\n");
+  expect(out).toContain("kqueuey dlq list --store orders-dead\n");
   expect(code).toBe(5);
 });
 

@@ -357,13 +357,14 @@ test("each partition is reported once, and a queue that leaves group 0 is counte
   );
   const lines = texts.flatMap((text) => text.split("\n"));
   const seriesOf = (start: string) => lines.filter((line) => line.startsWith(start));
-  for (const name of ["sent_total", "dead_letters"]) {
+  // Messages that were sent to a dead-letter queue are no dead letters.
+  for (const [name, total] of Object.entries({ sent_total: 21, dead_letters: 0 })) {
     const series = read(seriesOf(`kqueuey_queue_${name}{queue="dead"`).join("\n"));
     const labels = ["", ...[0, 1, 2, 3].map((index) => `,partition="1-${index}"`)];
     expect(new Set(series.keys())).toEqual(
       new Set(labels.map((label) => `kqueuey_queue_${name}{queue="dead"${label}}`)),
     );
-    expect([...series.values()].reduce((sum, value) => sum + value, 0)).toBe(21);
+    expect([...series.values()].reduce((sum, value) => sum + value, 0)).toBe(total);
   }
   expect(seriesOf("kqueuey_queue_sent_total")).toHaveLength(6);
   expect(

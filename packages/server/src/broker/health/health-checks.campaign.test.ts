@@ -163,7 +163,8 @@ test("a message that was sent to a dead-letter queue does not hide the dead lett
   const health = await bench.health();
   expect(health.queuesByKind).toMatchObject({ dead_letters: ["store"], no_worker: ["store"] });
   expect(namesOf(health.deadLetters)).toEqual(["store"]);
-  expect(health.findings.map(({ severity }) => severity)).toEqual(["ok", "ok"]);
+  expect(health.findings.map(({ severity }) => severity)).toEqual(["ok", "warning"]);
+  expect(health.findings[1]?.what).toBe("store holds 1 dead letter");
   const access = { sees: (queue: string) => queue === "store", mayInspect: () => false };
-  expect(namesOf((await bench.health(access)).deadLetters)).toEqual([]);
+  expect(namesOf((await bench.health(access)).deadLetters)).toEqual(["store"]);
 });

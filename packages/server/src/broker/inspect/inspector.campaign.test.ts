@@ -175,8 +175,10 @@ async function withInspectResponse(
   const { group } = must(new QueueDirectory(node.engine).findLocal("q"), "the queue");
   const nowMs = must(node.engine.clusterNow(group, monotonic(cluster.time.nowMs)), "a time");
   const spy = new EngineSpy(node.engine);
-  spy.stub = ({ kind }) =>
-    kind === "inspect" ? { kind: "inspected", result: result(nowMs) } : undefined;
+  spy.stub = (request) =>
+    request.kind === "inspect" && request.query.kind !== "sources"
+      ? { kind: "inspected", result: result(nowMs) }
+      : undefined;
   return cluster;
 }
 
@@ -206,7 +208,9 @@ test("queue statistics convert rates to per-second values and flag only the paus
     workers: 0,
   };
   expect(await broker.listQueueStats(call, query)).toEqual({
-    queues: [{ queue: "q", ...stats, isPaused: true, deadLetterQueue: undefined }],
+    queues: [
+      { queue: "q", ...stats, isPaused: true, hasExactDeadLetters: true, heldDeadLetters: 0 },
+    ],
     total: { queue: "", ...stats, isPaused: false },
     found: 1,
     queueCount: 1,

@@ -38,6 +38,8 @@ test("a move task without a destination returns dead letters to their source que
     failure: undefined,
     destination: undefined,
     messagesPerSecond: undefined,
+    left: [],
+    scope: "all",
     toMove: 2,
     startedAtMs: cluster.nowMs(),
   };

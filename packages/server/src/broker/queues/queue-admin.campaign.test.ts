@@ -108,24 +108,28 @@ test("an update changes the given attributes, removes empty ones and keeps the r
   await create(admin, "dead");
   const deadLetter = { queue: "dead", maximumReceives: 3 };
   await create(admin, "q", { deadLetter, delayMs: 5_000 }, { Policy: "all" });
+  const chosen = { "kqueuey.attempts": "chosen" };
   const described = async (): Promise<unknown[]> => {
     const { attributes, extra, tags } = await admin.describe(call, "q");
     return [attributes.delayMs, attributes.deadLetter, extra, tags];
   };
   await admin.set(call, "q", { attributes: { delayMs: 1 }, extra: {} });
-  expect(await described()).toEqual([1, deadLetter, { Policy: "all" }, { team: "a" }]);
+  expect(await described()).toEqual([1, deadLetter, { ...chosen, Policy: "all" }, { team: "a" }]);
   await admin.set(call, "q", {
     attributes: { deadLetter: undefined },
     extra: { Policy: "", Kms: "k" },
     tags: { team: undefined, stage: "b" },
   });
-  expect(await described()).toEqual([1, undefined, { Kms: "k" }, { stage: "b" }]);
+  expect(await described()).toEqual([1, undefined, { ...chosen, Kms: "k" }, { stage: "b" }]);
   const replace = (from: string, to: string): Promise<boolean> =>
     admin.replaceText(call, "q", { name: "Policy", from, to });
   expect([await replace("all", "x"), await replace("", "one")]).toEqual([false, true]);
   expect([await replace("", "x"), await replace("one", "two")]).toEqual([false, true]);
-  expect((await described())[2]).toEqual({ Kms: "k", Policy: "two" });
-  expect([await replace("two", ""), (await described())[2]]).toEqual([true, { Kms: "k" }]);
+  expect((await described())[2]).toEqual({ ...chosen, Kms: "k", Policy: "two" });
+  expect([await replace("two", ""), (await described())[2]]).toEqual([
+    true,
+    { ...chosen, Kms: "k" },
+  ]);
 });
 
 test("a queue has no dead-letter queue after that queue is deleted", async () => {
