@@ -2,6 +2,7 @@
 
 import type { QueueId } from "../../format/ids.ts";
 import type { Core } from "../../state/core.ts";
+import { textBytes } from "../../state/pages/page-jobs.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import { tableBytes } from "../../state/units/record-table.ts";
 import { jobStateBytes } from "../queues/job-memory.ts";
@@ -114,7 +115,8 @@ function addPage(sum: { heap: number; buffers: number }, page: QueuePage): void 
     if (list !== undefined) sum.heap += HEAP_BYTES.list + 8 * list.length;
   // The messages of one receive are usually neighbours, and share their receiver.
   page.receivers?.forEach((receiver, row, all) => {
-    if (receiver !== undefined && receiver !== all[row + 1]) sum.heap += HEAP_BYTES.receiver;
+    if (receiver !== undefined && receiver !== all[row + 1])
+      sum.heap += HEAP_BYTES.receiver + textBytes(receiver.worker);
   });
   sum.buffers += page.baseBytes;
   const arrays = [ready, lease, marks, interruptions, origin, notifications, chain, tree, rows];
