@@ -61,6 +61,21 @@ test("messages with different times to live have no records of their own", () =>
   expect(heap).toBeLessThan(64);
 });
 
+test("a message keeps a failure reason that differs from that of its last recorded attempt", () => {
+  const driver = new JobDriver({});
+  driver.send({});
+  driver.job({ op: "releaseJobs", queue: 1, lease: driver.leaseOne(), failure: "recorded" });
+  cap(driver, 1);
+  driver.job({ op: "releaseJobs", queue: 1, lease: driver.leaseOne(), failure: "not recorded" });
+  expect(driver.result(1)?.failure).toBe("not recorded");
+  cap(driver, 1, false);
+  driver.job({ op: "releaseJobs", queue: 1, lease: driver.leaseOne(), failure: "last reason" });
+  // An expired lease adds an attempt, but does not change the reason.
+  driver.leaseOne(1, 1_000);
+  driver.advance(1_000);
+  expect(driver.result(1)?.failure).toBe("last reason");
+});
+
 test("a capped queue delivers and releases without growing, and counts what it drops", () => {
   const driver = new JobDriver({ jobs: { groupLimit: perSecond(1) } });
   driver.send({ group: "a" });

@@ -83,6 +83,18 @@ export const PLANTED_REGRESSIONS: readonly PlantedRegression[] = [
     ],
   },
   {
+    description: "every failed attempt keeps its whole reason",
+    caseName: "dead-letters",
+    figure: FIGURE.memory,
+    patches: [
+      {
+        file: "queue/dist/format/messages/failed-attempts.js",
+        find: "const DISTANCE_MAX = 3;",
+        replace: "const DISTANCE_MAX = 0;",
+      },
+    ],
+  },
+  {
     description: "every page that a turn touches keeps a full lease plane",
     caseName: "tenants-memory",
     figure: FIGURE.memory,

@@ -9,7 +9,8 @@ import {
   POSITIONS_PER_MS,
   WAS_RUNNING,
 } from "../../format/history/history-record.ts";
-import { encodeAttempts, type Job } from "../../format/messages/job-record.ts";
+import { encodeAttempts, lastAttempt } from "../../format/messages/failed-attempts.ts";
+import type { Job } from "../../format/messages/job-record.ts";
 import { PRIORITIES } from "../../format/messages/message-options.ts";
 import type { Core } from "../../state/core.ts";
 import { MessageHistory } from "../../state/history/message-history.ts";
@@ -231,7 +232,7 @@ function runMsOf(
     return Math.max(0, endedAt - (deadline - page.leaseMs(position)));
   }
   const startedMs = receiver?.wallMs;
-  const failedMs = page.job(position)?.attempts.at(-1)?.failedAtMs ?? -1;
+  const failedMs = lastAttempt(page.attempts(position))?.failedAtMs ?? -1;
   // A FIFO message has no state once it is detached, even if its cancelled lease is ending now.
   const isCancelledNow = core.rules.recordsEveryRun && page.job(position)?.endsAs !== undefined;
   const endedMs = outcome === "done" || isCancelledNow ? core.wall : failedMs;

@@ -3,6 +3,7 @@
  * a queue that outgrows its share through them drops the new details instead, and counts each one.
  */
 
+import { countAttempts } from "../../format/messages/failed-attempts.ts";
 import { carriedJob, type Detail, type Job } from "../../format/messages/job-record.ts";
 import type { Core } from "../../state/core.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
@@ -21,13 +22,13 @@ export function dropsDetail(
 
 /** Sets the failure reason of a message whose page the caller has touched. A capped queue only replaces reasons. */
 export function storeFailure(core: Core, page: QueuePage, position: number, failure: string): void {
-  const isNew = failure !== "" && page.failure(position) === "";
+  const isNew = failure !== "" && !page.hasFailure(position);
   if (!isNew || !dropsDetail(core, page.queue, "failure")) page.setFailure(position, failure);
 }
 
 /** Returns the record with which a message from another queue is stored. */
 export function arrivingJob(core: Core, queue: QueueState, job: Job | undefined): Job | undefined {
-  if (!queue.isCapped || job === undefined || job.attempts.length === 0) return job;
-  core.jobs.dropped.attempt += job.attempts.length;
-  return carriedJob({ ...job, attempts: [] });
+  if (!queue.isCapped || job === undefined || job.attempts === "") return job;
+  core.jobs.dropped.attempt += countAttempts(job.attempts);
+  return carriedJob({ ...job, attempts: "" });
 }

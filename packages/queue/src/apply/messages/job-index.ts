@@ -3,7 +3,8 @@
  * waiting parents, and the count of attempt lists. It changes no message's state, so state-transitions.ts can call it.
  */
 
-import { ATTEMPT_LISTS_MAX, ATTEMPTS_MAX } from "../../format/limits.ts";
+import { ATTEMPT_LISTS_MAX } from "../../format/limits.ts";
+import { countAttempts, withAttempt } from "../../format/messages/failed-attempts.ts";
 import { carriedJob, type Job, PLAIN_JOB } from "../../format/messages/job-record.ts";
 import type { Core } from "../../state/core.ts";
 import { WaitingParents } from "../../state/fan-in/waiting-parents.ts";
@@ -21,11 +22,11 @@ import { firstSequenceOf, supersedeSlotResult } from "../results/results.ts";
 export function attachJob(core: Core, page: QueuePage, position: number, job: Job): void {
   const { queue } = page;
   const jobs = jobsOf(core, queue);
-  const dropsAttempts = job.attempts.length > 0 && jobs.attemptLists >= ATTEMPT_LISTS_MAX;
+  const dropsAttempts = job.attempts !== "" && jobs.attemptLists >= ATTEMPT_LISTS_MAX;
   // Only a message from another queue can arrive with attempts.
-  page.setJob(position, dropsAttempts ? carriedJob({ ...job, attempts: [] }) : job);
-  if (dropsAttempts) core.jobs.dropped.attempt += job.attempts.length;
-  countJob(core, queue, dropsAttempts ? { ...job, attempts: [] } : job);
+  page.setJob(position, dropsAttempts ? carriedJob({ ...job, attempts: "" }) : job);
+  if (dropsAttempts) core.jobs.dropped.attempt += countAttempts(job.attempts);
+  countJob(core, queue, dropsAttempts ? { ...job, attempts: "" } : job);
   if (job.expiresAt > 0) updateExpiryTimer(jobs, page);
   if (job.children?.isWaiting === true) {
     jobs.parents ??= new WaitingParents(core, queue.id);
@@ -46,7 +47,7 @@ export function countJob(
   job: Pick<Job, "attempts" | "priority" | "followUp">,
 ): void {
   const jobs = jobsOf(core, queue);
-  if (job.attempts.length > 0) jobs.attemptLists += 1;
+  if (job.attempts !== "") jobs.attemptLists += 1;
   if (job.followUp !== undefined) jobs.waitingFollowUps += 1;
   if (job.priority === "normal") return;
   jobs.isPrioritized = true;
@@ -100,8 +101,8 @@ export function detachJob(core: Core, page: QueuePage, position: number): Locate
   const { queue } = page;
   const jobs = jobsOf(core, queue);
   const successor = successorOf(page, position);
+  if (page.attempts(position) !== "") jobs.attemptLists -= 1;
   page.setJob(position, undefined);
-  if (job.attempts.length > 0) jobs.attemptLists -= 1;
   if (job.followUp !== undefined) jobs.waitingFollowUps -= 1;
   if (job.children?.isWaiting === true)
     jobs.parents?.remove(page.firstSequence + position, job.children);
@@ -126,14 +127,12 @@ export function recordFailedAttempt(
 ): void {
   const job = page.job(position) ?? PLAIN_JOB;
   const jobs = jobsOf(core, page.queue);
-  const last = job.attempts.at(-1);
-  const isAtLimit = last === undefined && jobs.attemptLists >= ATTEMPT_LISTS_MAX;
+  const isFirst = job.attempts === "";
+  const isAtLimit = isFirst && jobs.attemptLists >= ATTEMPT_LISTS_MAX;
   if (dropsDetail(core, page.queue, "attempt", isAtLimit)) return;
-  if (last === undefined) jobs.attemptLists += 1;
-  // A message usually fails for the same reason again, and its attempts then share one string.
-  const text = last?.failure === failure ? last.failure : failure;
-  const attempt = { number: page.receiveCount(position), failedAtMs: core.wall, failure: text };
-  page.setJob(position, { ...job, attempts: job.attempts.slice(1 - ATTEMPTS_MAX).concat(attempt) });
+  if (isFirst) jobs.attemptLists += 1;
+  const attempt = { number: page.receiveCount(position), failedAtMs: core.wall, failure };
+  page.setJob(position, { ...job, attempts: withAttempt(job.attempts, attempt) });
   recordFailedWorker(core, page, position);
 }
 

@@ -154,7 +154,7 @@ function purgeDetails(core: Core, page: QueuePage): void {
   // No time to live runs in the outbox, and `restoreAsCancelled` attaches the records of running jobs again.
   if (jobs !== undefined) jobs.expiries = undefined;
   for (let position = 0; position < page.used; position++) {
-    const job = jobs?.options(position);
+    const job = jobs?.get(position);
     if (page.state(position) === STATE.outbox) {
       if (job !== undefined) countJob(core, queue, job);
       continue;

@@ -14,7 +14,7 @@
 import { ByteReader } from "@kqueuey/base";
 import type { EnvelopeOrigin } from "../envelopes/shown-record.ts";
 import type { QueueId, Sequence } from "../ids.ts";
-import { type Attempt, attemptOf } from "../messages/job-record.ts";
+import { type Attempt, attemptOf } from "../messages/failed-attempts.ts";
 import { decodeChoice, PRIORITIES, type Priority } from "../messages/message-options.ts";
 import { decodeFlag } from "../queues/job-attributes.ts";
 

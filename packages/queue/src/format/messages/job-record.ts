@@ -12,7 +12,6 @@ import {
   type Place,
 } from "../fan-in/place.ts";
 import {
-  ATTEMPTS_MAX,
   CLUSTER_TIME_END,
   COMMAND_OPERATIONS_MAX,
   DELAY_MS_MAX,
@@ -20,6 +19,12 @@ import {
   KEEP_RESULT_MS_MAX,
 } from "../limits.ts";
 import { decodeFlag } from "../queues/job-attributes.ts";
+import {
+  decodeAttempts,
+  encodeAttempts,
+  markBeforeRedrive,
+  type PackedAttempts,
+} from "./failed-attempts.ts";
 import {
   copyOptions,
   decodeOptions,
@@ -32,17 +37,6 @@ import {
   type Priority,
 } from "./message-options.ts";
 import { decodeSendOrder, encodeSendOrder, type SendOrder } from "./send-order.ts";
-
-/** One failed attempt. */
-export interface Attempt {
-  /** The receive count of the attempt. */
-  readonly number: number;
-  /** In wall-clock ms. */
-  readonly failedAtMs: number;
-  readonly failure: string;
-  /** Set if a redrive has since reset the message's receive count, from feature level 10. */
-  readonly isBeforeRedrive?: true;
-}
 
 /** A message that was sent with an acknowledgement, and has yet to reach its queue. */
 export interface FollowUp {
@@ -100,8 +94,8 @@ export interface Job {
   readonly place?: Place | undefined;
   /** Set for a parent, also after its release. It needs feature level 10. */
   readonly children?: ChildProgress | undefined;
-  /** The most recent failed attempts, oldest first. */
-  readonly attempts: readonly Attempt[];
+  /** The most recent failed attempts. */
+  readonly attempts: PackedAttempts;
   readonly followUp: FollowUp | undefined;
 }
 
@@ -119,7 +113,7 @@ export const PLAIN_JOB: Job = {
   dueAt: 0,
   progress: "",
   endsAs: undefined,
-  attempts: [],
+  attempts: "",
   followUp: undefined,
 };
 
@@ -154,8 +148,6 @@ const SLOT_SEND = 16;
 /** From feature level 10, these tags and their fields can precede the `SlotSend` and the last part, in this order. */
 const PLACE = 32;
 const CHILDREN = 64;
-/** Added to the number of an attempt if `isBeforeRedrive` is set. */
-const IS_BEFORE_REDRIVE = 2 ** 31;
 
 /** Returns the record of a new message, or undefined if it needs none. */
 export function jobFor(options: JobOptions): Job | undefined {
@@ -191,7 +183,7 @@ export function hasFanIn(job: Pick<Job, "place" | "children"> | undefined): bool
 export function carriedJob(job: Job | undefined): Job | undefined {
   if (job === undefined) return undefined;
   const { priority, ttlMs, movedSlot, keepResultMs, attempts } = job;
-  if (keepResultMs === 0 && attempts.length === 0 && !hasSuspendedOptions(job) && !hasFanIn(job))
+  if (keepResultMs === 0 && attempts === "" && !hasSuspendedOptions(job) && !hasFanIn(job))
     return PRIORITY_ONLY[priority];
   const base = baseOf(job, job.children);
   return { ...base, priority, ttlMs, movedSlot, keepResultMs, owner: job.owner, attempts };
@@ -199,9 +191,8 @@ export function carriedJob(job: Job | undefined): Job | undefined {
 
 /** Returns the record of a message that a redrive has moved, so that the numbers of its attempts start again. */
 export function redrivenJob(job: Job | undefined): Job | undefined {
-  if (job === undefined || job.attempts.length === 0) return job;
-  const attempts = job.attempts.map((attempt): Attempt => ({ isBeforeRedrive: true, ...attempt }));
-  return { ...job, attempts };
+  if (job === undefined || job.attempts === "") return job;
+  return { ...job, attempts: markBeforeRedrive(job.attempts) };
 }
 
 /** Whether a moving message's record has options that only feature level 6 carries. */
@@ -274,16 +265,6 @@ function encodeMovedSlot(
   if (order !== undefined) encodeSendOrder(writer, order);
 }
 
-/** Appends the failed attempts of a job record or of a history record. */
-export function encodeAttempts(writer: ByteWriter, attempts: readonly Attempt[]): void {
-  writer.u8(attempts.length);
-  for (const { number, failedAtMs, failure, isBeforeRedrive } of attempts) {
-    writer.u32(isBeforeRedrive ? number + IS_BEFORE_REDRIVE : number);
-    writer.u48(failedAtMs);
-    writer.text(failure);
-  }
-}
-
 /** Reads a job record. Invalid fields fail the reader. */
 export function decodeJob(reader: ByteReader): Job {
   const byte = reader.u8();
@@ -335,22 +316,6 @@ export function decodeBatchCap(reader: ByteReader): number {
   const batchCap = reader.u16();
   if (batchCap === 0 || batchCap > COMMAND_OPERATIONS_MAX) reader.fail();
   return batchCap;
-}
-
-function decodeAttempts(reader: ByteReader): Attempt[] {
-  const count = reader.u8();
-  if (count > ATTEMPTS_MAX) reader.fail();
-  const attempts: Attempt[] = [];
-  while (attempts.length < count && reader.ok)
-    attempts.push(attemptOf(reader.u32(), reader.u48(), decodeShortText(reader)));
-  // An array that has grown has spare capacity, which the memory estimate of a job does not include.
-  return count === 0 ? attempts : attempts.slice();
-}
-
-/** Builds an attempt from the fields that `encodeAttempts` has written. */
-export function attemptOf(stored: number, failedAtMs: number, failure: string): Attempt {
-  const attempt = { number: stored % IS_BEFORE_REDRIVE, failedAtMs, failure };
-  return stored < IS_BEFORE_REDRIVE ? attempt : { isBeforeRedrive: true, ...attempt };
 }
 
 function decodeFanIn(reader: ByteReader): Pick<Job, "place" | "children"> {

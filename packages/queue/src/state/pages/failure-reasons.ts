@@ -2,12 +2,18 @@
 import { ShardedMap } from "../units/sharded-map.ts";
 import { textBytes } from "./page-jobs.ts";
 
-/** The estimated memory of a map entry and of a string's header. */
-const ENTRY_BYTES = 80;
+/** Stands for a reason that equals that of the message's last failed attempt, so that the text is stored only once. */
+export const IN_LAST_ATTEMPT = 0;
+
+/** The estimated memory of a map entry, and of one with a string's header. */
+const ENTRY_BYTES = 48;
+const TEXT_ENTRY_BYTES = 80;
+
+type StoredReason = string | typeof IN_LAST_ATTEMPT;
 
 /** Failure reasons by sequence number. */
 export class FailureReasons {
-  readonly #reasons = new ShardedMap<number, string>();
+  readonly #reasons = new ShardedMap<number, StoredReason>();
   #bytes = 0;
 
   get size(): number {
@@ -18,11 +24,11 @@ export class FailureReasons {
     return this.#bytes;
   }
 
-  get(sequence: number): string | undefined {
+  get(sequence: number): StoredReason | undefined {
     return this.#reasons.get(sequence);
   }
 
-  set(sequence: number, reason: string): void {
+  set(sequence: number, reason: StoredReason): void {
     this.#bytes += bytesOf(reason) - bytesOf(this.get(sequence));
     this.#reasons.set(sequence, reason);
   }
@@ -34,6 +40,7 @@ export class FailureReasons {
   }
 }
 
-function bytesOf(reason: string | undefined): number {
-  return reason === undefined ? 0 : ENTRY_BYTES + textBytes(reason);
+function bytesOf(reason: StoredReason | undefined): number {
+  if (reason === undefined) return 0;
+  return reason === IN_LAST_ATTEMPT ? ENTRY_BYTES : TEXT_ENTRY_BYTES + textBytes(reason);
 }

@@ -1,11 +1,13 @@
 /**
  * The job records of one page. Messages that were sent with the same options share one record, and the times that
  * differ between them are kept in columns. The page has one timer, for the time to live that ends first. A message
- * with a time to live therefore needs no object of its own.
+ * with a time to live therefore needs no object of its own. Neither does one that has failed, because its attempts are
+ * kept beside the shared record.
  *
  * A message can also get its record long after the send, for example when it fails. So that one such message does not
  * cost an array for the whole page, a few records without a time to live are kept in a map.
  */
+import { type PackedAttempts, packedBytes } from "../../format/messages/failed-attempts.ts";
 import { hasFanIn, type Job } from "../../format/messages/job-record.ts";
 import { TimerColumn } from "../timers/timer-column.ts";
 
@@ -16,7 +18,7 @@ const MAPPED_SHARE_MAX = 1 / 4;
 
 /**
  * Estimates of memory in 64-bit V8, without the texts.
- * test/job-memory.campaign.test.ts compares them with the real heap.
+ * test/job-memory.campaign.test.ts and test/failure-memory.extended.test.ts compare them with the real heap.
  */
 const BYTES = {
   page: 600,
@@ -25,7 +27,8 @@ const BYTES = {
   record: 150,
   slot: 170,
   sent: 60,
-  attempt: 110,
+  attemptMap: 200,
+  attempts: 56,
   followUp: 600,
   place: 150,
   children: 130,
@@ -49,6 +52,8 @@ export class PageJobs {
   #recordBytes = 0;
   /** The `ttlMs` of each message, or 0 if its record has the right value. */
   #ttls: Uint32Array | undefined = undefined;
+  /** The attempts of the messages that have any. A stored record has none. */
+  #attempts: Map<number, PackedAttempts> | undefined = undefined;
 
   constructor(firstSequence: number, size: number, isSparse = false) {
     this.#firstSequence = firstSequence;
@@ -61,12 +66,17 @@ export class PageJobs {
   get bytes(): number {
     if (this.count === 0) return 0;
     const index = this.#mapped === undefined ? this.#size * BYTES.row : this.count * BYTES.mapEntry;
-    return BYTES.page + index + this.#recordBytes;
+    const attemptMap = this.#attempts === undefined ? 0 : BYTES.attemptMap;
+    return BYTES.page + index + attemptMap + this.#recordBytes;
   }
 
-  /** Returns a message's record without its time to live. Unlike `get`, it never allocates. */
-  options(position: number): Omit<Job, "ttlMs" | "expiresAt"> | undefined {
+  /** Returns a message's record without its time to live and its attempts. Unlike `get`, it never allocates. */
+  options(position: number): Omit<Job, "ttlMs" | "expiresAt" | "attempts"> | undefined {
     return this.#records?.[position] ?? this.#mapped?.get(position);
+  }
+
+  attempts(position: number): PackedAttempts {
+    return this.#attempts?.get(position) ?? "";
   }
 
   expiresAt(position: number): number {
@@ -78,8 +88,9 @@ export class PageJobs {
     if (record === undefined) return undefined;
     const expiresAt = this.expiresAt(position);
     const ttlMs = this.#ttls?.[position] || record.ttlMs;
-    const isExact = expiresAt === record.expiresAt && ttlMs === record.ttlMs;
-    return isExact ? record : { ...record, ttlMs, expiresAt };
+    const attempts = this.#attempts?.get(position) ?? "";
+    const isExact = expiresAt === record.expiresAt && ttlMs === record.ttlMs && attempts === "";
+    return isExact ? record : { ...record, ttlMs, expiresAt, attempts };
   }
 
   /** Stores or removes a message's record, and returns the change of `bytes`. */
@@ -87,6 +98,8 @@ export class PageJobs {
     const bytesBefore = this.bytes;
     const former = this.#records?.[position] ?? this.#mapped?.get(position);
     if (former !== undefined) this.#account(former, -1);
+    const attempts = job?.attempts ?? "";
+    if (attempts !== "" || this.#attempts !== undefined) this.#setAttempts(position, attempts);
     const record = job && this.#share(job);
     if (record !== undefined) this.#account(record, 1);
     if (this.#records === undefined) this.#setMapped(position, record);
@@ -126,6 +139,17 @@ export class PageJobs {
     if (record.ttlMs > 0 || this.count > this.#size * MAPPED_SHARE_MAX) this.#useArray();
   }
 
+  #setAttempts(position: number, attempts: PackedAttempts): void {
+    const former = this.attempts(position);
+    if (former !== "") this.#recordBytes -= BYTES.attempts + packedBytes(former);
+    if (attempts !== "") {
+      this.#recordBytes += BYTES.attempts + packedBytes(attempts);
+      this.#attempts ??= new Map();
+      this.#attempts.set(position, attempts);
+    } else if (this.#attempts?.delete(position) && this.#attempts.size === 0)
+      this.#attempts = undefined;
+  }
+
   #useArray(): void {
     const records = new Array<Job | undefined>(this.#size).fill(undefined);
     for (const [position, record] of this.#mapped ?? []) records[position] = record;
@@ -139,16 +163,20 @@ export class PageJobs {
     if (!this.#shared.includes(record)) this.#recordBytes += sign * bytesOf(record);
   }
 
-  /** Returns the record to store for `job`, which may have another message's time to live. */
+  /** Returns the record to store for `job`, which has no attempts and may have another message's time to live. */
   #share(job: Job): Job {
-    if (hasOwnState(job) || job.endsAs !== undefined || job.batchCap !== undefined) return job;
-    // The encoding recognises the records that have only a priority by their identity.
-    const hasOptions = job.ttlMs > 0 || job.keepResultMs > 0;
-    for (const record of this.#shared) {
-      if (record === job || (hasOptions && hasSameOptions(record, job))) return record;
+    const hasAttempts = job.attempts !== "";
+    const isShareable = !hasOwnState(job) && job.endsAs === undefined && job.batchCap === undefined;
+    if (isShareable) {
+      // The encoding recognises the records that have only a priority by their identity.
+      const hasOptions = job.ttlMs > 0 || job.keepResultMs > 0 || hasAttempts;
+      for (const record of this.#shared) {
+        if (record === job || (hasOptions && hasSameOptions(record, job))) return record;
+      }
     }
-    if (this.#shared.length < SHARED_MAX) this.#shared.push(job);
-    return job;
+    const record = hasAttempts ? { ...job, attempts: "" } : job;
+    if (isShareable && this.#shared.length < SHARED_MAX) this.#shared.push(record);
+    return record;
   }
 
   #setTimer(position: number, time: number): void {
@@ -163,7 +191,7 @@ export function textBytes(text: string): number {
 }
 
 function bytesOf(job: Job): number {
-  const { owner = "", slot, sent, movedSlot, progress, attempts, followUp, children } = job;
+  const { owner = "", slot, sent, movedSlot, progress, followUp, children } = job;
   let bytes = BYTES.record + owner.length + textBytes(progress);
   if (slot !== "") bytes += BYTES.slot + slot.length;
   if (sent !== undefined) bytes += sent.order === undefined ? BYTES.sent : 2 * BYTES.sent;
@@ -172,28 +200,27 @@ function bytesOf(job: Job): number {
   if (job.place !== undefined) bytes += BYTES.place;
   if (children !== undefined)
     bytes += BYTES.children + children.failedIndexes.length * BYTES.failedIndex;
-  for (const { failure } of attempts) bytes += BYTES.attempt + textBytes(failure);
   return bytes;
 }
 
 function hasOwnState(job: Job): boolean {
-  const { slot, movedSlot, progress, attempts, followUp } = job;
+  const { slot, movedSlot, progress, followUp } = job;
   return (
     hasFanIn(job) ||
     slot !== "" ||
     movedSlot !== undefined ||
     progress !== "" ||
-    attempts.length > 0 ||
     followUp !== undefined
   );
 }
 
-/** Compares two records that have no attempts, apart from the length and the end of their times to live. */
+/** Compares two records, apart from their attempts and from the length and the end of their times to live. */
 function hasSameOptions(a: Job, b: Job): boolean {
   let field: keyof Job;
   for (field in b) {
     if (field === "ttlMs" || field === "expiresAt" || field === "attempts") continue;
     if (a[field] !== b[field]) return false;
   }
-  return a.ttlMs > 0 === b.ttlMs > 0;
+  // The loop misses the optional fields that only `a` has.
+  return a.isUnique === b.isUnique && a.tokenMin === b.tokenMin && a.ttlMs > 0 === b.ttlMs > 0;
 }

@@ -2,10 +2,11 @@
 
 import { assert, type ByteWriter, must } from "@kqueuey/base";
 import type { LevelRules } from "../../format/level-rules.ts";
+import { lastAttempt, type PackedAttempts } from "../../format/messages/failed-attempts.ts";
 import type { Job } from "../../format/messages/job-record.ts";
 import { sizeOfClass } from "../../format/messages/size-class.ts";
 import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "../units/units.ts";
-import type { FailureReasons } from "./failure-reasons.ts";
+import { type FailureReasons, IN_LAST_ATTEMPT } from "./failure-reasons.ts";
 import { clearStopping } from "./interruptions.ts";
 import { CRASHES_MASK, keepMarks } from "./lease-marks.ts";
 import {
@@ -329,7 +330,15 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   setJob(position: number, job: Job | undefined): void {
     if (this.jobs === undefined && job === undefined) return;
     this.jobs ??= new PageJobs(this.firstSequence, this.size, this.full);
+    // The failure reason may be stored in the attempts that are being replaced, or may now be stored in the new ones.
+    const changesAttempts = this.jobs.attempts(position) !== (job?.attempts ?? "");
+    const failure = changesAttempts ? this.failure(position) : "";
     this.queue.jobRecordBytes += this.jobs.set(position, job);
+    if (failure !== "") this.setFailure(position, failure);
+  }
+
+  attempts(position: number): PackedAttempts {
+    return this.jobs?.attempts(position) ?? "";
   }
 
   /** Stops assigning positions. The unused positions are marked as dead. */
@@ -372,10 +381,19 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
     return this.queue.countsInTable.get(this.firstSequence + position) ?? COUNT_IN_TABLE;
   }
 
+  hasFailure(position: number): boolean {
+    return (this.flags(position) & FLAG_FAILED) !== 0;
+  }
+
   /** Returns the message's last failure reason, or "" if it has none. */
   failure(position: number): string {
     if ((this.flags(position) & FLAG_FAILED) === 0) return "";
-    return this.queue.failures.get(this.firstSequence + position) ?? "";
+    const stored = this.queue.failures.get(this.firstSequence + position) ?? "";
+    return stored === IN_LAST_ATTEMPT ? this.#lastAttemptFailure(position) : stored;
+  }
+
+  #lastAttemptFailure(position: number): string {
+    return lastAttempt(this.attempts(position))?.failure ?? "";
   }
 
   setFailure(position: number, failure: string): void {
@@ -386,7 +404,8 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
       return;
     }
     this.setFlag(position, FLAG_FAILED);
-    this.queue.failures.set(sequence, failure);
+    const isInLastAttempt = failure === this.#lastAttemptFailure(position);
+    this.queue.failures.set(sequence, isInLastAttempt ? IN_LAST_ATTEMPT : failure);
   }
 
   /** Returns the number of receives in this queue, excluding those from before the message was moved here. */

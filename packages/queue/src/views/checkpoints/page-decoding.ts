@@ -1,9 +1,9 @@
 /** Reads and validates the checkpoint unit of a page, which state/pages/page-encoding.ts writes. */
 
-import { ByteReader, encodeUtf8 } from "@kqueuey/base";
+import { ByteReader } from "@kqueuey/base";
 import { readNotification } from "../../format/envelopes/notification.ts";
-import { FAILURE_BYTES_MAX, FIFO_GROUPS_MAX } from "../../format/limits.ts";
-import { decodeJob } from "../../format/messages/job-record.ts";
+import { FIFO_GROUPS_MAX } from "../../format/limits.ts";
+import { decodeJob, decodeShortText } from "../../format/messages/job-record.ts";
 import { sizeOfClass } from "../../format/messages/size-class.ts";
 import { decodeFlag } from "../../format/queues/job-attributes.ts";
 import type { Core } from "../../state/core.ts";
@@ -154,8 +154,8 @@ function decodePosition(
     page.hasMovedMessages ||= page.originQueue(position) !== 0;
   }
   if ((flags & FLAG_FAILED) !== 0) {
-    const failure = reader.text();
-    if (failure === "" || encodeUtf8(failure).length > FAILURE_BYTES_MAX) return false;
+    const failure = decodeShortText(reader);
+    if (failure === "") return false;
     page.setFailure(position, failure);
   }
   return reader.ok;

@@ -27,7 +27,7 @@ export function checkJobs(core: Core, queue: QueueState): string | undefined {
       if (found !== undefined) return `message ${page.firstSequence + position} ${found}`;
       if (job.slot !== "") counted.inSlots += 1;
       if (job.followUp !== undefined) counted.followUps += 1;
-      if (job.attempts.length > 0) counted.attemptLists += 1;
+      if (job.attempts !== "") counted.attemptLists += 1;
     }
   }
   const { jobs } = queue;
