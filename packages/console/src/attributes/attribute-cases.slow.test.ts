@@ -108,7 +108,7 @@ function submit(input: string): unknown {
   }
   const form = submittedForm(JobAttributeFields, { description }, typed);
   for (const [name, value] of Object.entries(typed)) if (value === "unchecked") form.delete(name);
-  return jobChangesIn(form, now?.jobs);
+  return jobChangesIn(form, now);
 }
 
 test("the forms give the recorded result for each attribute value", () => {

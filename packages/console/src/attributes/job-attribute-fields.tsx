@@ -9,6 +9,7 @@ import {
 import type { ReactNode } from "react";
 import { Duration, Field, FieldGroup } from "../components/form.tsx";
 import { whyUnavailable } from "./availability.ts";
+import { editedJobsOf } from "./job-attributes.ts";
 import { overridesText, textsOf } from "./limit-text.ts";
 import { ScalarField } from "./scalar-attribute.tsx";
 
@@ -18,7 +19,8 @@ export function JobAttributeFields({
 }: {
   readonly description: DescribeQueueResponse;
 }): ReactNode {
-  const { jobs, deadLetter } = description.attributes ?? {};
+  const jobs = editedJobsOf(description.attributes);
+  const deadLetter = description.attributes?.deadLetter;
   const limits = whyUnavailable("limits", description);
   return (
     <>

@@ -32,11 +32,20 @@ const LIMITED = create(DescribeQueueResponseSchema, {
 
 function changesOf(description: typeof PLAIN, typed: Readonly<Record<string, string>> = {}) {
   const form = submittedForm(JobAttributeFields, { description }, typed);
-  return jobChangesIn(form, description.attributes?.jobs);
+  return jobChangesIn(form, description.attributes);
 }
 
 test("an untouched form changes no job attribute", () => {
   expect([changesOf(PLAIN), changesOf(LIMITED)]).toEqual([{}, {}]);
+});
+
+test("the form shows the attempts of a queue with a named dead-letter queue, and refuses to empty them", () => {
+  const attributes = { deadLetter: { queue: "failed", maximumReceives: 11 } };
+  const description = create(DescribeQueueResponseSchema, { queue: "orders", attributes });
+  expect(submittedForm(JobAttributeFields, { description }, {}).get("attempts")).toBe("11");
+  expect(changesOf(description)).toEqual({});
+  expect(changesOf(description, { attempts: "4" })).toEqual({ attempts: 4 });
+  expect(changesOf(description, { attempts: "" })).toContain("failed needs a number of attempts");
 });
 
 test("an edited rate keeps the burst, even if that was the default of the old rate", () => {

@@ -1,16 +1,20 @@
 /** Describes the job control attributes of a queue, and reads their changes from the settings form. */
+import { create } from "@bufbuild/protobuf";
 import {
   differingAttributes,
   JOB_LIMITS,
   JOB_SCALARS,
   type JobAttributes,
+  JobAttributesSchema,
   type JobScalar,
   type OptionalScalars,
   QUEUE_ATTRIBUTES,
+  type QueueAttributes,
   type RetryPolicy,
 } from "@kqueuey/contract";
 import { numberIn, optionalDurationIn, textIn, wholeNumberOf } from "../components/form.tsx";
 import { count, exactDuration, plural } from "../text/format.ts";
+import { namedDeadLetterQueueOf } from "./attributes.tsx";
 import { describeLimit, type LimitValue, parseLimit, parseOverrides } from "./limit-text.ts";
 import { scalarChangesIn, scalarFact } from "./scalar-attribute.tsx";
 
@@ -59,11 +63,22 @@ function describeRetry({ initialMs, maxMs, factor, jitterPercent }: RetryPolicy)
   return `${exactDuration(initialMs)} to ${exactDuration(maxMs)}, factor ${factor}${jitter}`;
 }
 
+/** Returns the values that the form starts with. A queue with a named dead-letter queue has its attempts in the policy. */
+export function editedJobsOf(attributes: QueueAttributes | undefined): JobAttributes | undefined {
+  const { jobs, deadLetter } = attributes ?? {};
+  if (deadLetter === undefined) return jobs;
+  return { ...create(JobAttributesSchema, jobs), attempts: deadLetter.maximumReceives };
+}
+
 /**
- * Returns the attributes that differ from the current attributes `now`, or an error message. Unchanged attributes are
+ * Returns the job attributes that differ from the current `attributes`, or an error message. Unchanged attributes are
  * left out, so that saving does not undo another user's concurrent edit.
  */
-export function jobChangesIn(form: FormData, now?: JobAttributes): JobAttributeChanges | string {
+export function jobChangesIn(
+  form: FormData,
+  attributes?: QueueAttributes,
+): JobAttributeChanges | string {
+  const now = editedJobsOf(attributes);
   const changes = limitChangesIn(form, now);
   if (typeof changes === "string") return changes;
   const retry = retryIn(form);
@@ -76,7 +91,12 @@ export function jobChangesIn(form: FormData, now?: JobAttributes): JobAttributeC
   }
   if (differs(now, { retry })) changes.retry = retry;
   const scalars = scalarChangesIn(form, JOB_SCALARS, now);
-  return typeof scalars === "string" ? scalars : { ...changes, ...scalars };
+  if (typeof scalars === "string") return scalars;
+  const named = namedDeadLetterQueueOf(attributes);
+  // The cluster would accept this change and keep the policy.
+  if (scalars.attempts === 0 && named !== undefined)
+    return `The dead-letter queue ${named} needs a number of attempts. To turn off both, clear them in "Change settings".`;
+  return { ...changes, ...scalars };
 }
 
 function limitChangesIn(form: FormData, now?: JobAttributes): JobAttributeChanges | string {

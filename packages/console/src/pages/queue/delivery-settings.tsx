@@ -27,7 +27,7 @@ export function DeliverySettings({ isOpen, ...rest }: AttributesDialogProps): Re
 }
 
 function changesIn(form: FormData, now: QueueAttributes | undefined): AttributeChanges | string {
-  const jobs = jobChangesIn(form, now?.jobs);
+  const jobs = jobChangesIn(form, now);
   if (typeof jobs === "string") return jobs;
   return Object.keys(jobs).length === 0 ? {} : { attributes: { jobs } };
 }
