@@ -102,7 +102,7 @@ test("queues that share a dead-letter queue count and delete only their own dead
     .waitFor();
   await page.getByRole("link", { name: "shared", exact: true }).click();
   await page.getByRole("tab", { name: "Dead letters" }).click();
-  await page.getByText("3 dead letters from other queues").waitFor();
+  await page.getByText("3 dead letters from first (2) and second (1)").waitFor();
 
   const own = await open("/queues/first/dead-letters");
   await own.getByRole("tab", { name: "Dead letters 2" }).waitFor();

@@ -142,7 +142,7 @@ describe("job control in the console", () => {
     const reopened = await open(`/queues/${queue}/dead-letters`);
     await button(reopened, "Redrive all …").click();
     await reopened.getByText("including those that are not loaded").waitFor();
-    await button(reopened, "Redrive up to 5,001 dead letters").click();
+    await button(reopened, "Redrive 5,001 dead letters").click();
     await reopened.getByText("Redrive completed: 5,001 moved").waitFor();
   });
 

@@ -1,14 +1,12 @@
-/** Determines why a dead-lettered message failed, and where a redrive should move it. */
-import { sourceOf } from "@kqueuey/client/shared";
-import { describeExpiredLease, ownerOfManagedQueue, type PeekedMessage } from "@kqueuey/contract";
+/** Determines why a dead letter failed, and names its source. */
+import { describeExpiredLease, type PeekedMessage } from "@kqueuey/contract";
 
-/**
- * Whether only a task can redrive this dead letter of the queue `holder`, because the cluster has not stored its source
- * with it. The source of a topic's copy in a queue that the user has chosen is known only from its subscription.
- */
-export function needsTaskToRedrive(letter: PeekedMessage, holder: string): boolean {
-  const isCopy = letter.lastFailure?.startsWith("the subscribed queue ") === true;
-  return letter.deadLetterSource === undefined || (isCopy && !ownerOfManagedQueue(holder));
+/** Names the queue in which a dead letter failed, or returns undefined for any other message. */
+export function sourceNameOf({
+  isDeadLetter,
+  deadLetterSource,
+}: PeekedMessage): string | undefined {
+  return isDeadLetter ? (deadLetterSource ?? "a deleted queue") : undefined;
 }
 
 /**
@@ -26,15 +24,4 @@ export function failureOf(message: PeekedMessage): string | undefined {
 function textAttribute({ attributes }: PeekedMessage, name: string): string | undefined {
   const value = attributes.find((attribute) => attribute.name === name)?.value;
   return value?.case === "text" ? value.value : undefined;
-}
-
-/**
- * Returns the destination for a redrive, or undefined to move each message to the source that the cluster recorded. A
- * copy that a worker sent has no recorded source, so it needs an explicit destination. That is possible only if all
- * messages came from the same queue.
- */
-export function redriveDestinationOf(letters: readonly PeekedMessage[]): string | undefined {
-  const copies = letters.filter(({ deadLetterSource }) => deadLetterSource === undefined);
-  const named = copies.map(sourceOf).find((source) => source !== undefined);
-  return letters.every((letter) => (sourceOf(letter) ?? named) === named) ? named : undefined;
 }

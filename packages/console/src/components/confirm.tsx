@@ -12,13 +12,16 @@ interface ConfirmProps {
   /** False while the text does not yet say what the action does. */
   readonly isReady?: boolean;
   /** A returned string or a thrown error is shown, and keeps the dialog open. */
-  readonly onConfirm: () => Promise<string | undefined>;
+  readonly onConfirm: (form: FormData) => Promise<string | undefined>;
+  /** Fields whose values the action needs. */
+  readonly children?: ReactNode;
 }
 
 /** Asks before it runs a destructive action. */
-export function Confirm({ action, isReady = true, onConfirm, ...dialog }: ConfirmProps): ReactNode {
-  const confirm = async (): Promise<string | undefined> => {
-    const error = await onConfirm();
+export function Confirm(props: ConfirmProps): ReactNode {
+  const { action, isReady = true, onConfirm, children, ...dialog } = props;
+  const confirm = async (form: FormData): Promise<string | undefined> => {
+    const error = await onConfirm(form);
     if (error === undefined) dialog.onClose();
     return error;
   };
@@ -31,7 +34,9 @@ export function Confirm({ action, isReady = true, onConfirm, ...dialog }: Confir
         isReady={isReady}
         onSubmit={confirm}
         onCancel={dialog.onClose}
-      />
+      >
+        {children}
+      </Form>
     </Dialog>
   );
 }

@@ -1,11 +1,10 @@
 /** The statistics panel for one queue or for all queues together. */
 import { Toggle } from "@base-ui/react/toggle";
 import { ToggleGroup } from "@base-ui/react/toggle-group";
-import type { Amount } from "@kqueuey/client/shared";
 import type { QueueStats } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
-import { formatBound } from "../api/own-dead-letters.ts";
 import { usePageStaleness } from "../api/staleness.ts";
+import { formatBound, ownDeadLettersOf } from "../stats/dead-letter-counts.ts";
 import { failedPercentOf } from "../stats/failure-rate.ts";
 import { ALL_QUEUES } from "../stats/samples.ts";
 import { useSamples } from "../stats/stored-samples.ts";
@@ -42,15 +41,13 @@ interface StatsPanelProps {
   readonly stats: QueueStats | undefined;
   /** Shown first when the panel covers all queues. */
   readonly queueCount?: number | undefined;
-  /** The queue's own dead letters. */
-  readonly deadLetters?: Amount | undefined;
   /** When the queue was created. Its charts begin no earlier. */
   readonly createdAtMs?: bigint;
 }
 
 /** Shows the current statistics, and charts of their samples. */
 export function StatsPanel(props: StatsPanelProps): ReactNode {
-  const { label, queue, stats, queueCount, deadLetters, createdAtMs = 0n } = props;
+  const { label, queue, stats, queueCount, createdAtMs = 0n } = props;
   const isStale = usePageStaleness() !== undefined;
   const oldest =
     stats === undefined || stats.oldestMs === 0n ? "none" : duration(Number(stats.oldestMs));
@@ -85,17 +82,39 @@ export function StatsPanel(props: StatsPanelProps): ReactNode {
             {count(stats.recentExpiries)}
           </Stat>
         )}
-        {stats?.deadLetterQueue !== undefined && deadLetters !== undefined && (
-          <Stat name="Dead letters">
-            <Link to={{ page: "queue", queue, tab: "dead-letters" }}>
-              {formatBound(deadLetters, count)}
-              <span className="unseen"> dead letters</span>
-            </Link>
-          </Stat>
-        )}
+        {stats !== undefined && <DeadLetterStats queue={queue} stats={stats} />}
       </dl>
       <Charts queue={queue} sinceMs={createdAtMs} />
     </section>
+  );
+}
+
+/** Shows the dead letters that failed in a queue and, separately, those that it stores. */
+function DeadLetterStats({
+  queue,
+  stats,
+}: {
+  readonly queue: string;
+  readonly stats: QueueStats;
+}): ReactNode {
+  const { deadLetterQueue, heldDeadLetters = 0 } = stats;
+  const link = (text: string): ReactNode => (
+    <Link to={{ page: "queue", queue, tab: "dead-letters" }}>
+      {text}
+      <span className="unseen"> dead letters</span>
+    </Link>
+  );
+  return (
+    <>
+      {deadLetterQueue !== undefined && (
+        <Stat name="Dead letters" note={heldDeadLetters > 0 && "failed in this queue"}>
+          {link(formatBound(ownDeadLettersOf(stats), count))}
+        </Stat>
+      )}
+      {heldDeadLetters > 0 && (
+        <Stat name="Stored dead letters">{link(count(heldDeadLetters))}</Stat>
+      )}
+    </>
   );
 }
 

@@ -1,12 +1,19 @@
-/** Changes a selection of messages, with one call per message, and reports what happened. */
+/** Changes a selection of messages, with one call per message, or purges counted dead letters, and reports what happened. */
 import { Toast } from "@base-ui/react/toast";
-import { isFifoQueueName } from "@kqueuey/contract";
+import {
+  type DeadLetterSelection,
+  type DeleteDeadLettersResponse,
+  isFifoQueueName,
+  type LeftMessages,
+  type PeekedMessage,
+} from "@kqueuey/contract";
 import { useEffect, useRef, useState } from "react";
 import { jobApi } from "../api/clients.ts";
-import { errorToastOf, isInvalidArgument } from "../api/problem.ts";
+import { errorToastOf, isInvalidArgument, problemOf } from "../api/problem.ts";
 import type { IconName } from "../components/icon.tsx";
 import { count, plural } from "../text/format.ts";
-import { whyUnchanged } from "./outcomes.ts";
+import { describeLeft, whyUnchanged } from "./outcomes.ts";
+import type { CountedLetters } from "./peek.ts";
 
 /** What can be done with a selection. The first two apply to dead letters, and the last to one waiting parent. */
 export type BulkAction = "redrive" | "delete" | "run" | "cancel" | "runIncomplete";
@@ -73,68 +80,144 @@ export const BULK_ACTIONS: Readonly<Record<BulkAction, ActionTexts>> = {
 export interface BulkChange {
   readonly action: BulkAction;
   readonly queue: string;
-  readonly ids: readonly string[];
+  /** For dead letters, the selection from which they were listed. The cluster changes no message outside it. */
+  readonly selection?: DeadLetterSelection | undefined;
+  readonly messages: readonly ListedMessage[];
 }
+
+type ListedMessage = Pick<PeekedMessage, "messageId" | "sequence" | "deadLetterSource">;
 
 /** The toast that reports a finished change. */
 export interface BulkReport {
   readonly title: string;
   readonly description: string;
   readonly type: "done" | "rejected";
+  /** It is 0 if messages were left, so that the toast stays until the user closes it. */
+  readonly timeout?: 0;
 }
 
 /** A browser opens six connections per node, and the page needs some of them for its streams. */
 const CALLS_AT_ONCE = 3;
 
+const NO_LONGER_SELECTED = "The dead letter was redriven or deleted after the list was loaded.";
+
 /**
- * Changes the messages in order, until `signal` is aborted or a call fails. A failure, such as a missing right, would
- * repeat for every message. The refusal of one message, such as a unique job whose slot is occupied, does not stop the
- * others. Calls in flight are never aborted, so that the report is exact.
+ * Changes the messages in order, until `signal` is aborted or a call fails. The refusal of one message, such as a unique
+ * job whose slot is occupied, does not stop the others. If a source was deleted or the access key may not send to it,
+ * its other dead letters are left without a call. Calls in flight are never aborted, so that the report is exact.
  */
 export async function changeAll(
-  { action, queue, ids }: BulkChange,
+  change: BulkChange,
   signal: AbortSignal,
   onProgress: (attempted: number) => void,
 ): Promise<BulkReport> {
-  const call = (messageId: string): Promise<{ readonly outcome: string }> => {
-    if (action === "redrive") return jobApi.retryMessage({ queue, messageId });
-    const target = { case: "messageId", value: messageId } as const;
-    if (action === "run") return jobApi.rescheduleMessage({ queue, target, delayMs: 0 });
-    if (action === "runIncomplete")
-      return jobApi.rescheduleMessage({ queue, target, delayMs: 0, acceptIncomplete: true });
-    return jobApi.cancelMessage({
-      queue,
-      target,
-      running: action === "cancel",
-    });
+  const { action, queue, selection, messages } = change;
+  const refusedSources = new Map<string | undefined, string>();
+  const attempt = async (message: ListedMessage): Promise<string | undefined> => {
+    const refusal = refusedSources.get(message.deadLetterSource);
+    if (refusal !== undefined) return refusal;
+    try {
+      const { outcome } = await changeOne(change, message);
+      return selection !== undefined && outcome === "gone"
+        ? NO_LONGER_SELECTED
+        : whyUnchanged(outcome);
+    } catch (error) {
+      const { kind, message: reason } = problemOf(error);
+      if (action === "redrive" && (kind === "denied" || kind === "no-queue"))
+        refusedSources.set(message.deadLetterSource, reason);
+      else if (!isInvalidArgument(error)) throw error;
+      return reason;
+    }
   };
-  const outcomes: string[] = [];
+  const reasons: (string | undefined)[] = [];
   const errors: unknown[] = [];
   // Concurrent calls could change the order in which messages return to a FIFO queue.
   const step = action === "redrive" && isFifoQueueName(queue) ? 1 : CALLS_AT_ONCE;
-  for (
-    let at = 0;
-    at < ids.length && errors.every(isInvalidArgument) && !signal.aborted;
-    at += step
-  ) {
-    for (const result of await Promise.allSettled(ids.slice(at, at + step).map(call))) {
-      if (result.status === "fulfilled") outcomes.push(result.value.outcome);
+  for (let at = 0; at < messages.length && errors.length === 0 && !signal.aborted; at += step) {
+    for (const result of await Promise.allSettled(messages.slice(at, at + step).map(attempt))) {
+      if (result.status === "fulfilled") reasons.push(result.value);
       else errors.push(result.reason);
     }
-    onProgress(outcomes.length + errors.length);
+    onProgress(reasons.length + errors.length);
   }
-  const reasons = outcomes.flatMap((outcome) => whyUnchanged(outcome) ?? []);
-  const changed = outcomes.length - reasons.length;
-  const all = `${plural(ids.length, BULK_ACTIONS[action].noun)} ${BULK_ACTIONS[action].done}`;
-  if (changed === ids.length) return { title: all, description: "", type: "done" };
+  const changed = reasons.filter((reason) => reason === undefined).length;
+  return reportOf(action, {
+    total: messages.length,
+    changed,
+    left: describeReasons(reasons),
+    errors,
+  });
+}
+
+function changeOne(
+  { action, queue, selection }: BulkChange,
+  { messageId, sequence }: ListedMessage,
+): Promise<{ readonly outcome: string }> {
+  const where = selection === undefined ? { queue } : { selection, sequence };
+  if (action === "redrive") return jobApi.retryMessage({ ...where, messageId });
+  const target = { case: "messageId", value: messageId } as const;
+  if (action === "run") return jobApi.rescheduleMessage({ queue, target, delayMs: 0 });
+  if (action === "runIncomplete")
+    return jobApi.rescheduleMessage({ queue, target, delayMs: 0, acceptIncomplete: true });
+  return jobApi.cancelMessage({ ...where, target, running: action === "cancel" });
+}
+
+/** Gives each reason once, and with its count if there are several reasons. */
+function describeReasons(reasons: readonly (string | undefined)[]): string {
+  const counts = new Map<string, number>();
+  for (const reason of reasons)
+    if (reason !== undefined) counts.set(reason, (counts.get(reason) ?? 0) + 1);
+  return [...counts]
+    .map(([reason, total]) => (counts.size > 1 ? `${plural(total, "message")}: ${reason}` : reason))
+    .join(" ");
+}
+
+/** Deletes all counted dead letters in batches, until `signal` is aborted or a call fails. */
+export async function purgeAll(
+  { selection, count: total }: CountedLetters,
+  signal: AbortSignal,
+  onProgress: (attempted: number) => void,
+): Promise<BulkReport> {
+  const passed: LeftMessages[] = [];
+  const errors: unknown[] = [];
+  let changed = 0;
+  let after: bigint | undefined = 0n;
+  try {
+    while (after !== undefined && !signal.aborted) {
+      const batch: DeleteDeadLettersResponse = await jobApi.deleteDeadLetters({ selection, after });
+      changed += batch.deleted;
+      passed.push(...batch.left);
+      after = batch.nextAfter;
+      onProgress(changed);
+    }
+  } catch (error) {
+    errors.push(error);
+  }
+  const left =
+    describeLeft(passed) || (after === undefined ? "The others are no longer stored." : "");
+  return reportOf("delete", { total, changed, left, errors });
+}
+
+interface BulkResult {
+  readonly total: number;
+  readonly changed: number;
+  /** Why messages were left, or "" if the change was only stopped. */
+  readonly left: string;
+  readonly errors: readonly unknown[];
+}
+
+function reportOf(action: BulkAction, { total, changed, left, errors }: BulkResult): BulkReport {
+  const all = `${plural(total, BULK_ACTIONS[action].noun)} ${BULK_ACTIONS[action].done}`;
+  if (changed === total) return { title: all, description: "", type: "done" };
   const title = `${count(changed)} of ${all}`;
   if (errors.length > 0) {
-    const toast = errorToastOf(errors.find((each) => !isInvalidArgument(each)) ?? errors[0], title);
-    if (toast.title === title) return toast;
-    return { ...toast, description: `At least ${title}. ${toast.description}` };
+    const toast = errorToastOf(errors[0], title);
+    const atLeast = toast.title === title ? "" : `At least ${title}.`;
+    const description = [atLeast, toast.description, left].filter(Boolean).join(" ");
+    return { ...toast, description, timeout: 0 };
   }
-  const description = [...new Set(reasons)].join(" ") || "The others were left as they are.";
-  return { title, description, type: reasons.length > 0 ? "rejected" : "done" };
+  if (left === "") return { title, description: "The others were left as they are.", type: "done" };
+  return { title, description: left, type: "rejected", timeout: 0 };
 }
 
 /** The state of the running change, with functions to start and stop one. */
@@ -142,6 +225,7 @@ export interface BulkControls {
   /** Undefined unless a change is running. */
   readonly progress: { readonly attempted: number; readonly total: number } | undefined;
   readonly start: (change: BulkChange) => void;
+  readonly purge: (letters: CountedLetters) => void;
   readonly stop: () => void;
 }
 
@@ -151,15 +235,24 @@ export function useBulkChange(onEnd: () => void): BulkControls {
   const [progress, setProgress] = useState<BulkControls["progress"]>();
   const running = useRef<AbortController>(undefined);
   useEffect(() => () => running.current?.abort(), []);
-  const run = async (change: BulkChange): Promise<void> => {
+  const run = async (
+    total: number,
+    perform: (signal: AbortSignal, show: (attempted: number) => void) => Promise<BulkReport>,
+  ): Promise<void> => {
     if (running.current !== undefined) return;
     running.current = new AbortController();
-    const show = (attempted: number): void => setProgress({ attempted, total: change.ids.length });
+    const show = (attempted: number): void => setProgress({ attempted, total });
     show(0);
-    toasts.add(await changeAll(change, running.current.signal, show));
+    toasts.add(await perform(running.current.signal, show));
     running.current = undefined;
     setProgress(undefined);
     onEnd();
   };
-  return { progress, start: (change) => void run(change), stop: () => running.current?.abort() };
+  return {
+    progress,
+    start: (change) =>
+      void run(change.messages.length, (signal, show) => changeAll(change, signal, show)),
+    purge: (letters) => void run(letters.count, (signal, show) => purgeAll(letters, signal, show)),
+    stop: () => running.current?.abort(),
+  };
 }

@@ -1,15 +1,14 @@
 /** The expandable list of peeked messages. */
 
-import { describeChildCounts, describeFailedChildren, sourceOf } from "@kqueuey/client/shared";
+import { describeChildCounts, describeFailedChildren } from "@kqueuey/client/shared";
 import {
   escapeDisplayControls,
   type JobDetails,
   type JobHolder,
-  ownerOfManagedQueue,
   type PeekedMessage,
 } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
-import { failureOf } from "../api/dead-letter.ts";
+import { failureOf, sourceNameOf } from "../api/dead-letter.ts";
 import { Fact } from "../components/fact.tsx";
 import { Link } from "../components/link.tsx";
 import { count, duration, excerpt, plural, timestamp } from "../text/format.ts";
@@ -27,6 +26,8 @@ export interface RowControls {
 interface MessageListProps {
   /** The queue that holds the messages. */
   readonly queue: string;
+  /** Set if all the messages are dead letters of this queue. */
+  readonly source?: string | undefined;
   readonly messages: readonly PeekedMessage[];
   readonly nowMs: number;
   readonly controlsOf?: ((message: PeekedMessage) => RowControls) | undefined;
@@ -53,11 +54,11 @@ interface EntryProps extends Omit<MessageListProps, "messages"> {
 }
 
 /** One list entry. A body can be large, so it is rendered only while the entry is expanded. */
-function Entry({ queue, message, nowMs, controlsOf }: EntryProps): ReactNode {
+function Entry({ queue, source, message, nowMs, controlsOf }: EntryProps): ReactNode {
   const [isOpen, setOpen] = useState(false);
   const controls = controlsOf?.(message);
   const { finished } = message;
-  const [meta, reason] = [metaOf(message), reasonOf(message, queue)];
+  const [meta, reason] = [metaOf(message), reasonOf(message, source)];
   const priority = message.job?.priority;
   return (
     <li>
@@ -125,13 +126,13 @@ function describeHolder({ worker = "an unknown worker", runningMs, isWaiting }: 
   return `${isWaiting ? "waiting for a handler" : `running for ${duration(Number(runningMs))}`} on ${worker}`;
 }
 
-/** Returns the last error of a message that has not succeeded, and the source of another queue's dead letter. */
-export function reasonOf(message: PeekedMessage, queue: string): string | undefined {
+/** Returns the last error of a message that has not succeeded, and a dead letter's source unless it is `known`. */
+export function reasonOf(message: PeekedMessage, known: string | undefined): string | undefined {
   if (message.finished?.outcome === "done") return undefined;
-  const source = sourceOf(message);
+  const source = sourceNameOf(message);
   if (source === undefined) return message.lastFailure ?? failedChildrenOf(message.job);
   const reason = failureOf(message) ?? `no reason after ${plural(message.receiveCount, "attempt")}`;
-  return source === (ownerOfManagedQueue(queue) ?? queue) ? reason : `From ${source}: ${reason}`;
+  return source === known ? reason : `From ${source}: ${reason}`;
 }
 
 function failedChildrenOf(job: JobDetails | undefined): string | undefined {
@@ -162,7 +163,7 @@ export function stateOf({ state, remainingMs, finished, heldBy, job }: PeekedMes
 
 /** Shows a message's metadata and attributes. */
 export function MessageFacts({ message }: { readonly message: PeekedMessage }): ReactNode {
-  const { attributes, groupId, deduplicationId, deadLetterSource, traceHeader, sender } = message;
+  const { attributes, groupId, deduplicationId, traceHeader, sender } = message;
   const omitted = message.finished?.omittedAttributes ?? 0;
   const isNamed = sender !== "" && sender !== "anonymous";
   const facts: (readonly [string, ReactNode])[] = [
@@ -181,7 +182,8 @@ export function MessageFacts({ message }: { readonly message: PeekedMessage }): 
   }
   if (groupId !== undefined) facts.push(["Group", groupId]);
   if (deduplicationId !== undefined) facts.push(["Key", deduplicationId]);
-  if (deadLetterSource !== undefined) facts.push(["Source queue", deadLetterSource]);
+  const source = sourceNameOf(message);
+  if (source !== undefined) facts.push(["Source queue", source]);
   if (message.lastFailure !== undefined) facts.push(["Last error", message.lastFailure]);
   if (message.finished === undefined) facts.push(...jobDetailsOf(message.job));
   else facts.push(["Finished", timestamp(Number(message.finished.finishedAtMs))]);

@@ -1,10 +1,13 @@
 /** Explains why a request to cancel, reschedule or redrive a message had no effect. */
 
+import { describeLeftMessages } from "@kqueuey/client/shared";
+import type { LeftMessages } from "@kqueuey/contract";
+
 const REASONS: ReadonlyMap<string, string> = new Map([
   ["in_flight", "A worker is processing the message."],
   ["moving", "The message is being moved to another queue."],
   ["gone", "The message is no longer in the queue."],
-  ["not_dead_letter", "The cluster has no source queue on record for the message."],
+  ["not_dead_letter", "The message is not a dead letter."],
   ["dead_letter", "The message is a dead letter. Redrive it instead."],
 ]);
 
@@ -14,4 +17,14 @@ const EFFECTIVE: ReadonlySet<string> = new Set(["cancelled", "rescheduled", "ret
 export function whyUnchanged(outcome: string): string | undefined {
   if (EFFECTIVE.has(outcome)) return undefined;
   return REASONS.get(outcome) ?? `The cluster responded with "${outcome}".`;
+}
+
+/** Says what a redrive or a purge has left, with one sentence for each reason. Returns "" if it has left nothing. */
+export function describeLeft(left: readonly LeftMessages[]): string {
+  const counts = new Map<string, number>();
+  for (const { reason, count } of left)
+    counts.set(reason, (counts.get(reason) ?? 0) + Number(count));
+  return [...counts]
+    .map(([reason, count]) => `It left ${describeLeftMessages({ reason, count })}.`)
+    .join(" ");
 }

@@ -2,7 +2,12 @@
  * Loads a queue's messages page by page. The list reloads only on request and after the user's own changes, so that it
  * does not change while the user reads it.
  */
-import type { HistoryCoverage, PeekedMessage } from "@kqueuey/contract";
+import type {
+  DeadLetterCount,
+  DeadLetterSelection,
+  HistoryCoverage,
+  PeekedMessage,
+} from "@kqueuey/contract";
 import { useCallback, useEffect, useRef, useState } from "react";
 import { changeCount } from "../api/changes.ts";
 import { inspectApi } from "../api/clients.ts";
@@ -20,6 +25,20 @@ export type PeekState =
   | "dead_letters"
   | "finished";
 
+/** Names a set of dead letters in one of the explicit forms of `DescribeDeadLetters`. */
+export interface LetterQuery {
+  readonly source?: string;
+  readonly store?: string;
+  readonly onlyDeletedSources?: boolean;
+}
+
+/** The dead letters that the cluster has counted for a list. Every action on the list carries their selection. */
+export interface CountedLetters {
+  readonly selection: DeadLetterSelection;
+  readonly count: number;
+  readonly sources: readonly DeadLetterCount[];
+}
+
 /** The messages loaded so far. */
 export interface Peek {
   readonly messages: readonly PeekedMessage[];
@@ -34,6 +53,8 @@ export interface Peek {
   readonly partlySearched?: number;
   /** For finished messages, how far back their records reach. */
   readonly history?: HistoryCoverage | undefined;
+  /** For dead letters, unless the queue has no store. */
+  readonly counted?: CountedLetters;
 }
 
 /** The state of the message list. */
@@ -50,8 +71,8 @@ export interface PeekControls extends PeekResult {
   readonly more: () => void;
 }
 
-/** Loads the messages that follow a cursor. */
-type FetchMessages = (query: PeekQuery, signal: AbortSignal) => Promise<Peek>;
+/** Loads the messages that follow a cursor. `before` has the earlier pages. */
+type FetchMessages = (query: PeekQuery, signal: AbortSignal, before?: Peek) => Promise<Peek>;
 
 const PAGE_SIZE = 100;
 /** An entry loads more of its body when it is expanded. */
@@ -90,7 +111,7 @@ export interface PeekLoader {
 
 /** Loads the first page, and further pages on request. `onChange` receives every new state of this list. */
 export function startPeekLoader(
-  query: Pick<PeekQuery, "queue" | "state">,
+  query: QueueQuery,
   onChange: (result: PeekResult) => void,
   fetchMessages: FetchMessages = fetchMatches({ search: "", groupId: "" }),
 ): PeekLoader {
@@ -105,7 +126,11 @@ export function startPeekLoader(
     change({ isBusy: true });
     const once = async (signal: AbortSignal): Promise<void> => {
       try {
-        const next = await fetchMessages({ ...query, after: before?.nextAfter ?? 0n }, signal);
+        const next = await fetchMessages(
+          { ...query, after: before?.nextAfter ?? 0n },
+          signal,
+          before,
+        );
         if (signal.aborted) return;
         running?.stop();
         const examined = (before?.examined ?? 0) + (next.examined ?? 0);
@@ -128,11 +153,26 @@ export function startPeekLoader(
   return { again: () => load(), more: () => load(result.peek), stop: () => running?.stop() };
 }
 
-/** Selects the messages of a queue that are in a state and follow a cursor. */
-export interface PeekQuery {
+interface QueueQuery {
   readonly queue: string;
   readonly state: PeekState;
+}
+
+/** Selects the messages that follow a cursor, either by their queue and state or as counted dead letters. */
+export type PeekQuery = (QueueQuery | Pick<CountedLetters, "selection">) & {
   readonly after: bigint;
+};
+
+/** Returns the function that counts dead letters for the first page, and loads every page from that selection. */
+export function fetchLetters(letters: LetterQuery, fetchPage: FetchMessages): FetchMessages {
+  return async ({ after }, signal, before) => {
+    const { selection, count, sources } =
+      before?.counted ?? (await inspectApi.describeDeadLetters(letters, { signal }));
+    if (selection === undefined)
+      return { messages: [], queue: "", nextAfter: undefined, atMs: Date.now() };
+    const page = await fetchPage({ selection, after }, signal);
+    return { ...page, counted: { selection, count, sources } };
+  };
 }
 
 /** Returns the function that loads the messages that match the filters, or one page if the filters are empty. */

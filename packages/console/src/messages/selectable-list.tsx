@@ -5,8 +5,14 @@ import { Confirm } from "../components/confirm.tsx";
 import { Icon } from "../components/icon.tsx";
 import { useMayChange } from "../components/if-may-change.tsx";
 import { count, plural } from "../text/format.ts";
-import { BULK_ACTIONS, type BulkAction, type BulkControls } from "./bulk-change.ts";
+import {
+  BULK_ACTIONS,
+  type BulkAction,
+  type BulkChange,
+  type BulkControls,
+} from "./bulk-change.ts";
 import { excerptOf, MessageList, type RowControls, waitsForChildren } from "./message-list.tsx";
+import type { CountedLetters } from "./peek.ts";
 
 const ROWS_PER_PAGE = 50;
 
@@ -15,6 +21,8 @@ interface SelectableListProps {
   readonly queue: string;
   readonly messages: readonly PeekedMessage[];
   readonly atMs: number;
+  /** Set for a list of dead letters. */
+  readonly counted?: CountedLetters;
   /** Without any action, the messages cannot be selected. */
   readonly actions: readonly BulkAction[];
   readonly bulk: BulkControls;
@@ -27,25 +35,28 @@ export function SelectableList({
   queue,
   messages,
   atMs,
+  counted,
   actions,
   bulk,
   onMore,
 }: SelectableListProps): ReactNode {
   const [rows, setRows] = useState(ROWS_PER_PAGE);
   const [marked, setMarked] = useState<ReadonlySet<string>>(new Set());
-  const [pending, setPending] = useState<Choice>({ action: "delete", ids: [] });
+  const [pending, setPending] = useState<BulkChange>({ action: "delete", queue, messages: [] });
   const [isConfirming, setConfirming] = useState(false);
   const selectAll = useRef<HTMLInputElement>(null);
-  const start = (choice: Choice): void => {
-    const started = new Set(choice.ids);
+  const start = (change: BulkChange): void => {
+    const started = new Set(change.messages.map(({ messageId }) => messageId));
     setMarked(new Set([...marked].filter((id) => !started.has(id))));
-    bulk.start({ queue, ...choice });
+    bulk.start(change);
     // The focused button is about to be disabled or removed.
     selectAll.current?.focus({ preventScroll: true });
   };
   const onChoose = (choice: Choice): void => {
-    setPending(choice);
-    if (BULK_ACTIONS[choice.action].warning === undefined) start(choice);
+    // The list can reload, with a new selection, while the confirmation is open.
+    const change = { ...choice, queue, selection: counted?.selection };
+    setPending(change);
+    if (BULK_ACTIONS[choice.action].warning === undefined) start(change);
     else setConfirming(true);
   };
   const showMore = (): void => {
@@ -60,6 +71,7 @@ export function SelectableList({
       {isSelectable && <SelectionBar messages={messages} selectAll={selectAll} {...controls} />}
       <MessageList
         queue={queue}
+        source={counted?.selection.source}
         messages={messages.slice(0, rows)}
         nowMs={atMs}
         controlsOf={isSelectable ? (message) => rowControlsOf(message, controls) : undefined}
@@ -72,9 +84,9 @@ export function SelectableList({
       <Confirm
         isOpen={isConfirming}
         onClose={() => setConfirming(false)}
-        title={`${verb} ${plural(pending.ids.length, noun)}`}
+        title={`${verb} ${plural(pending.messages.length, noun)}`}
         text={warning}
-        action={`${verb} ${plural(pending.ids.length, noun)}`}
+        action={`${verb} ${plural(pending.messages.length, noun)}`}
         onConfirm={async () => void start(pending)}
       />
     </div>
@@ -98,10 +110,7 @@ export function BulkProgress({ progress, stop }: BulkControls): ReactNode {
   );
 }
 
-interface Choice {
-  readonly action: BulkAction;
-  readonly ids: readonly string[];
-}
+type Choice = Pick<BulkChange, "action" | "messages">;
 
 interface Controls {
   readonly isBusy: boolean;
@@ -135,14 +144,14 @@ function SelectionBar({ messages, selectAll, ...controls }: SelectionBarProps): 
       </span>
       <div className="buttons">
         {actions.map((action) => {
-          const ids = idsOf(selected.filter((message) => appliesTo(action, message)));
+          const targets = selected.filter((message) => appliesTo(action, message));
           return (
             <button
               key={action}
               type="button"
               className="button button--small"
-              disabled={isBusy || ids.length === 0}
-              onClick={() => onChoose({ action, ids })}
+              disabled={isBusy || targets.length === 0}
+              onClick={() => onChoose({ action, messages: targets })}
             >
               {BULK_ACTIONS[action].label}
             </button>
@@ -179,7 +188,7 @@ function rowControlsOf(message: PeekedMessage, controls: Controls): RowControls 
       title={BULK_ACTIONS[action].verb}
       aria-label={`${BULK_ACTIONS[action].verb} ${name}`}
       disabled={isBusy}
-      onClick={() => onChoose({ action, ids: [id] })}
+      onClick={() => onChoose({ action, messages: [message] })}
     >
       <Icon name={BULK_ACTIONS[action].icon} />
     </button>

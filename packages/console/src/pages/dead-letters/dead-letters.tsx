@@ -1,65 +1,99 @@
 /** The dead letters tab of the queue page. */
-import {
-  type Amount,
-  countDeadLetters,
-  type DeadLetterLocation,
-  formatAmount,
-  isNamedAsDeadLetterQueue,
-  locateDeadLetters,
-} from "@kqueuey/client/shared";
-import { type DescribeQueueResponse, ownerOfManagedQueue } from "@kqueuey/contract";
-import { type ReactNode, useCallback, useRef } from "react";
-import { needsTaskToRedrive, redriveDestinationOf } from "../../api/dead-letter.ts";
-import { type Live, usePolling } from "../../api/live.ts";
-import { readerOf } from "../../api/reader.ts";
+import { Toggle } from "@base-ui/react/toggle";
+import { ToggleGroup } from "@base-ui/react/toggle-group";
+import { managedQueueNameOf } from "@kqueuey/contract";
+import { type ReactNode, useCallback, useState } from "react";
+import { usePolling } from "../../api/live.ts";
 import { Icon } from "../../components/icon.tsx";
 import { IfMayChange } from "../../components/if-may-change.tsx";
 import { Link } from "../../components/link.tsx";
 import { Empty, LoadError, Loading } from "../../components/notice.tsx";
 import { useBulkChange } from "../../messages/bulk-change.ts";
-import { type Peek, type PeekControls, type PeekQuery, usePeek } from "../../messages/peek.ts";
+import {
+  type CountedLetters,
+  fetchLetters,
+  type LetterQuery,
+  type Peek,
+  type PeekControls,
+  usePeek,
+} from "../../messages/peek.ts";
 import { goTo } from "../../routes.ts";
+import { plural, shortCount } from "../../text/format.ts";
 import { LetterBrowser } from "./letter-browser.tsx";
 import { useLetterFilter } from "./letter-filter.ts";
-import { scopeOf, wholeQueueScope } from "./letter-scope.ts";
-import { PurgeDeadLetters, PurgeHint } from "./purge-dead-letters.tsx";
+import { describeSources, needsDestination, scopeOf } from "./letter-scope.ts";
+import { firstSetOf, type LetterSet, loadLetterSets } from "./letter-sets.ts";
+import { PurgeDeadLetters } from "./purge-dead-letters.tsx";
 import { RedriveDeadLetters } from "./redrive-dead-letters.tsx";
-import { NewestTask, type RedriveTask, useRedriveTasks } from "./redrive-tasks.tsx";
+import { NewestTask, useRedriveTasks } from "./redrive-tasks.tsx";
 import { scanDeadLetters } from "./scan.ts";
 
 interface DeadLettersProps {
-  readonly description: DescribeQueueResponse;
+  /** The queue whose page this is. */
+  readonly queue: string;
   readonly onChange: () => void;
 }
 
-/** Locating and counting dead letters can take many calls. */
-const RECOUNT_MS = 15_000;
+/** Every refusal is audited, so the sets are not counted at the usual rate. */
+const RECOUNT_MS = 10_000;
 
-/** Lists a queue's dead letters, and offers to redrive, delete or purge them. */
-export function DeadLetters({ description, onChange }: DeadLettersProps): ReactNode {
-  const { queue } = description;
-  // Finding this out lists all queues and subscriptions, so it happens once per visit to the tab.
-  const wasNamed = useRef<boolean>(undefined);
-  const locate = useCallback(
-    async (signal: AbortSignal) => {
-      const reader = readerOf(signal);
-      const isNamed = async (): Promise<boolean> => {
-        wasNamed.current ??= await isNamedAsDeadLetterQueue(reader, queue);
-        return wasNamed.current;
-      };
-      return { location: await locateDeadLetters(reader, queue, isNamed) };
-    },
-    [queue],
+/** Lists one set of a queue's dead letters at a time, and offers to redrive, delete or purge them. */
+export function DeadLetters({ queue, onChange }: DeadLettersProps): ReactNode {
+  const load = useCallback((signal: AbortSignal) => loadLetterSets(queue, signal), [queue]);
+  const { value: sets, problem, refresh } = usePolling(load, RECOUNT_MS);
+  // The choice stays when its set becomes empty, so that the buttons never come to mean other dead letters.
+  const [chosen, setChosen] = useState<LetterSet>();
+  const first = sets && firstSetOf(sets);
+  if (chosen === undefined && first !== undefined) setChosen(first);
+  if (sets === undefined || chosen === undefined)
+    return <Loading text="Loading messages …" problem={problem} />;
+  const isChosen = ({ label }: LetterSet): boolean => label === chosen.label;
+  const all = sets.some(isChosen) ? sets : [...sets, { ...chosen, count: 0 }];
+  const offered = all.filter((set) => set.count !== 0 || isChosen(set));
+  return (
+    <section className="panel letter-sets" aria-label="Dead letters">
+      {offered.length > 1 && (
+        <ToggleGroup
+          className="segments"
+          aria-label="Set of dead letters"
+          value={[chosen.label]}
+          onValueChange={([next]) => setChosen(all.find(({ label }) => label === next) ?? chosen)}
+        >
+          {offered.map(({ label, count }) => (
+            <Toggle key={label} value={label}>
+              <span>
+                {label}{" "}
+                <span className="tag">{count === undefined ? "unknown" : shortCount(count)}</span>
+              </span>
+            </Toggle>
+          ))}
+        </ToggleGroup>
+      )}
+      <ChosenSet
+        key={chosen.label}
+        queue={queue}
+        query={chosen.query}
+        onChange={() => {
+          refresh();
+          onChange();
+        }}
+      />
+    </section>
   );
-  const { value, problem, refresh } = usePolling(locate, RECOUNT_MS);
-  if (value === undefined) return <Loading text="Loading messages …" problem={problem} />;
-  const { location } = value;
-  if (location === undefined) return <NoDeadLetters queue={queue} />;
-  const onAnyChange = (): void => {
-    refresh();
-    onChange();
-  };
-  return <DeadLettersIn key={location.store} queue={queue} {...location} onChange={onAnyChange} />;
+}
+
+interface ChosenSetProps extends DeadLettersProps {
+  readonly query: LetterQuery;
+}
+
+function ChosenSet(props: ChosenSetProps): ReactNode {
+  const { queue, query } = props;
+  const [fetchMessages] = useState(() => fetchLetters(query, scanDeadLetters));
+  const peeking = usePeek(queue, "dead_letters", fetchMessages);
+  const { peek, problem } = peeking;
+  if (peek === undefined) return <Loading text="Loading messages …" problem={problem} />;
+  if (peek.counted === undefined) return <NoDeadLetters queue={queue} />;
+  return <DeadLetterList {...props} peeking={peeking} peek={peek} counted={peek.counted} />;
 }
 
 function NoDeadLetters({ queue }: { readonly queue: string }): ReactNode {
@@ -80,129 +114,75 @@ function NoDeadLetters({ queue }: { readonly queue: string }): ReactNode {
   );
 }
 
-interface DeadLettersInProps extends DeadLetterLocation {
-  /** The queue whose page this is. */
-  readonly queue: string;
-  readonly onChange: () => void;
-}
-
-function DeadLettersIn({ queue, store, source, onChange }: DeadLettersInProps): ReactNode {
-  const query = {
-    queue: source ?? store,
-    state: source === undefined ? "all" : "dead_letters",
-  } as const;
-  const peeking = usePeek(query.queue, query.state, scanDeadLetters);
-  const { peek, problem } = peeking;
-  const tasks = useRedriveTasks(store, source, peeking.again);
-  const countAll = useCallback(
-    async (signal: AbortSignal) =>
-      peek?.nextAfter === undefined
-        ? undefined
-        : await countDeadLetters(readerOf(signal), {
-            store,
-            ...(source !== undefined && { source }),
-          }),
-    [peek, store, source],
-  );
-  const counted = usePolling(countAll, RECOUNT_MS);
-  if (peek === undefined) return <Loading text="Loading messages …" problem={problem} />;
-  const total =
-    peek.nextAfter === undefined ? { count: peek.messages.length, isExact: true } : counted.value;
-  if (total === undefined) return <Loading text="Counting messages …" problem={counted.problem} />;
-  return (
-    <DeadLetterList
-      peeking={peeking}
-      peek={peek}
-      query={query}
-      total={total}
-      onChange={() => {
-        peeking.again();
-        onChange();
-      }}
-      tasks={tasks}
-      where={store}
-      queue={queue}
-    />
-  );
-}
-
-interface DeadLetterListProps {
+interface DeadLetterListProps extends DeadLettersProps {
   readonly peeking: PeekControls;
   readonly peek: Peek;
-  readonly query: Pick<PeekQuery, "queue" | "state">;
-  /** The number of dead letters, including those that are not loaded. */
-  readonly total: Amount;
-  readonly onChange: () => void;
-  readonly tasks: Live<readonly RedriveTask[]>;
-  readonly where: string;
-  /** The queue whose page this is. */
-  readonly queue: string;
+  readonly counted: CountedLetters;
 }
 
 function DeadLetterList(props: DeadLetterListProps): ReactNode {
-  const { peeking, peek, query, total, tasks, where, queue, onChange } = props;
-  const filter = useLetterFilter(query.queue, query.state, peek);
-  const bulk = useBulkChange(onChange);
+  const { queue, peeking, peek, counted, onChange } = props;
+  const { selection } = counted;
   const { problem } = peeking;
+  const reload = (): void => {
+    peeking.again();
+    onChange();
+  };
+  const tasks = useRedriveTasks(selection, reload);
+  const filter = useLetterFilter(selection, peek);
+  const bulk = useBulkChange(reload);
   const isMoving = tasks.value?.some(({ status }) => status === "running") === true;
-  const { isFiltered, isSearching, listed } = filter;
-  const scope = scopeOf(peek, filter, total);
-  // A task cannot apply a filter.
-  const needsTask = !isFiltered && listed.some((letter) => needsTaskToRedrive(letter, where));
-  const isDisabled = isSearching || listed.length === 0 || bulk.progress !== undefined;
-  const action = { queue, scope, bulk, isFiltered, isDisabled };
+  const { isFiltered, isSearching } = filter;
+  const scope = scopeOf(peek, counted, filter);
+  const isDisabled = isSearching || scope.count === 0 || bulk.progress !== undefined;
+  const action = { scope, bulk, isFiltered, isDisabled };
+  const total = peek.nextAfter === undefined ? peek.messages.length : counted.count;
   return (
-    <section className="panel" aria-label="Dead letters">
+    <div>
       <div className="panel__head">
         <p>
-          <strong>{formatAmount(total, "dead letter")}</strong>{" "}
-          <Location queue={queue} where={where} />
+          <strong>{plural(total, "dead letter")}</strong> <Origin queue={queue} counted={counted} />
         </p>
         <div className="buttons">
-          <button
-            type="button"
-            className="button"
-            onClick={peeking.again}
-            disabled={peeking.isBusy}
-          >
+          <button type="button" className="button" onClick={reload} disabled={peeking.isBusy}>
             <Icon name="refresh" />
             Refresh
           </button>
           <IfMayChange>
             <RedriveDeadLetters
               {...action}
-              where={where}
-              destination={needsTask ? redriveDestinationOf(listed) : undefined}
-              scope={needsTask ? wholeQueueScope(total) : scope}
               isDisabled={isDisabled || isMoving}
               onTaskStarted={tasks.refresh}
             />
-            {ownerOfManagedQueue(where) === queue && (
-              <PurgeDeadLetters {...action} onPurged={onChange} />
-            )}
+            <PurgeDeadLetters {...action} queue={queue} />
           </IfMayChange>
         </div>
       </div>
-      <NewestTask tasks={tasks} store={where} />
+      <NewestTask tasks={tasks} selection={selection} />
       {problem !== undefined && <LoadError problem={problem} />}
-      {peek.messages.length === 0 && peek.nextAfter === undefined ? (
+      {total === 0 ? (
         <Empty title="No dead letters" />
       ) : (
-        <LetterBrowser peeking={peeking} peek={peek} filter={filter} bulk={bulk} />
+        <LetterBrowser
+          peeking={peeking}
+          peek={peek}
+          filter={filter}
+          bulk={bulk}
+          actions={needsDestination(counted) ? ["delete"] : ["redrive", "delete"]}
+        />
       )}
-      {total.count > 0 && <PurgeHint queue={queue} holder={where} />}
-    </section>
+    </div>
   );
 }
 
-/** Says where the dead letters are, unless they are in the queue that `attempts` has created for them. */
-function Location({ queue, where }: Pick<DeadLetterListProps, "queue" | "where">): ReactNode {
-  const owner = ownerOfManagedQueue(where);
-  if (owner === queue) return null;
-  if (where === queue) return `from ${owner ?? "other queues"}`;
+/** Names the sources of stored dead letters, or the store of a queue's own unless the cluster manages it. */
+function Origin({ queue, counted }: Pick<DeadLetterListProps, "queue" | "counted">): ReactNode {
+  const { selection, sources } = counted;
+  if (selection.source !== queue) return sources.length > 0 && `from ${describeSources(sources)}`;
+  if (selection.store === managedQueueNameOf(queue)) return null;
   return (
     <>
-      in <Link to={{ page: "queue", queue: where, tab: "now" }}>{where}</Link>
+      in <Link to={{ page: "queue", queue: selection.store, tab: "now" }}>{selection.store}</Link>
     </>
   );
 }

@@ -3,7 +3,7 @@ import { escapeDisplayControls } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
 import { Empty, LoadError } from "../../components/notice.tsx";
 import { SearchField } from "../../components/search-field.tsx";
-import type { BulkControls } from "../../messages/bulk-change.ts";
+import type { BulkAction, BulkControls } from "../../messages/bulk-change.ts";
 import { PartlySearched } from "../../messages/partly-searched.tsx";
 import type { Peek, PeekControls } from "../../messages/peek.ts";
 import { BulkProgress, SelectableList } from "../../messages/selectable-list.tsx";
@@ -17,10 +17,12 @@ interface LetterBrowserProps {
   readonly peek: Peek;
   readonly filter: LetterFilter;
   readonly bulk: BulkControls;
+  readonly actions: readonly BulkAction[];
 }
 
 /** Shows the search field, the reasons and the matching dead letters, and says if they are not all loaded. */
-export function LetterBrowser({ peeking, peek, filter, bulk }: LetterBrowserProps): ReactNode {
+export function LetterBrowser(props: LetterBrowserProps): ReactNode {
+  const { peeking, peek, filter, bulk, actions } = props;
   const { typed, setTyped, groups, chosen, setReason, listed, isSearching, problem } = filter;
   return (
     <div className="letters">
@@ -53,7 +55,7 @@ export function LetterBrowser({ peeking, peek, filter, bulk }: LetterBrowserProp
             />
           )
         ) : (
-          <SelectableList {...peek} messages={listed} actions={["redrive", "delete"]} bulk={bulk} />
+          <SelectableList {...peek} messages={listed} actions={actions} bulk={bulk} />
         )}
       </div>
     </div>

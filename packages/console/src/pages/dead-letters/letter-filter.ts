@@ -1,11 +1,11 @@
 /** Narrows the loaded dead letters by a search and a failure reason. The list and its actions share the result. */
 import { groupByReason, type ReasonGroup } from "@kqueuey/client/shared";
-import type { PeekedMessage } from "@kqueuey/contract";
+import type { DeadLetterSelection, PeekedMessage } from "@kqueuey/contract";
 import { useEffect, useMemo, useState } from "react";
 import { failureOf } from "../../api/dead-letter.ts";
 import { type Problem, problemOf } from "../../api/problem.ts";
 import { useDebounced } from "../../components/search-field.tsx";
-import type { Peek, PeekState } from "../../messages/peek.ts";
+import type { Peek } from "../../messages/peek.ts";
 import { type LetterMatches, searchLetters } from "./scan.ts";
 
 /** The dead letters that failed for one reason. */
@@ -32,8 +32,8 @@ interface SearchResult extends LetterMatches {
   readonly problem?: Problem;
 }
 
-/** Filters the dead letters of `peek`, which was loaded from `queue` and `state`. */
-export function useLetterFilter(queue: string, state: PeekState, peek: Peek): LetterFilter {
+/** Filters the dead letters of `peek`, which was loaded from `selection`. */
+export function useLetterFilter(selection: DeadLetterSelection, peek: Peek): LetterFilter {
   const [typed, setTyped] = useState("");
   const [reason, setReason] = useState<string>();
   const [lastResult, setResult] = useState<SearchResult>();
@@ -46,13 +46,13 @@ export function useLetterFilter(queue: string, state: PeekState, peek: Peek): Le
     };
     if (search === "") setResult(undefined);
     else {
-      searchLetters({ queue, state, search }, peek.messages, running.signal).then(
+      searchLetters({ selection, search }, peek.messages, running.signal).then(
         show,
         (error: unknown) => show({ ids: new Set(), partlySearched: 0, problem: problemOf(error) }),
       );
     }
     return () => running.abort();
-  }, [queue, state, search, peek]);
+  }, [selection, search, peek]);
   const result = wanted === "" ? undefined : lastResult;
   const found = useMemo(
     () => peek.messages.filter(({ messageId }) => result?.ids.has(messageId) ?? true),

@@ -3,17 +3,13 @@ import { Toast } from "@base-ui/react/toast";
 import { type ReactNode, useState } from "react";
 import { queueApi } from "../../api/clients.ts";
 import { Confirm } from "../../components/confirm.tsx";
+import { Field, textIn } from "../../components/form.tsx";
+import { QueueInput } from "../../components/queue-input.tsx";
 import type { BulkControls } from "../../messages/bulk-change.ts";
-import type { LetterScope } from "./letter-scope.ts";
-import { allComeFrom } from "./redrive-check.ts";
+import { plural } from "../../text/format.ts";
+import { type LetterScope, needsDestination } from "./letter-scope.ts";
 
 interface RedriveDeadLettersProps {
-  /** The queue whose page this is. */
-  readonly queue: string;
-  /** The queue that stores the dead letters. */
-  readonly where: string;
-  /** The destination of dead letters whose source the cluster has not recorded. */
-  readonly destination: string | undefined;
   readonly scope: LetterScope;
   readonly bulk: BulkControls;
   readonly isFiltered: boolean;
@@ -23,41 +19,73 @@ interface RedriveDeadLettersProps {
 
 /** Asks with the count. The scope is fixed when the dialog opens, because the list can reload behind it. */
 export function RedriveDeadLetters(props: RedriveDeadLettersProps): ReactNode {
-  const { queue, where, bulk, isFiltered, isDisabled, onTaskStarted } = props;
+  const { bulk, isFiltered, isDisabled, onTaskStarted } = props;
   const toasts = Toast.useToastManager();
   const [isOpen, setOpen] = useState(false);
-  const [{ scope, destination }, setAsked] = useState(props);
+  const [scope, setAsked] = useState(props.scope);
   const ask = (): void => {
-    setAsked(props);
+    setAsked(props.scope);
     setOpen(true);
   };
-  const redrive = async (): Promise<string | undefined> => {
-    if (scope.ids !== undefined) {
-      bulk.start({ action: "redrive", queue: where, ids: scope.ids });
+  const asksDestination = needsDestination(scope.counted);
+  const redrive = async (form: FormData): Promise<string | undefined> => {
+    const { selection } = scope.counted;
+    if (scope.listed !== undefined && !asksDestination) {
+      bulk.start({ action: "redrive", queue: selection.store, selection, messages: scope.listed });
       return undefined;
     }
-    if (destination !== undefined && !(await allComeFrom(destination, where)))
-      return `Not all of them came from ${destination}. To move them anyway, run kqueuey dlq redrive ${where} --to ${destination}.`;
-    if (queue !== where && destination === undefined)
-      await queueApi.startMoveTask({ queue: where, source: queue });
-    else await queueApi.startMoveTask({ queue: where, destination });
+    const destination = asksDestination ? textIn(form, "destination").trim() : undefined;
+    if (destination === "") return "Enter the name of a queue.";
+    await queueApi.startMoveTask({ selection, destination });
     toasts.add({ title: "Redrive started" });
     onTaskStarted();
     return undefined;
   };
+  // Only a task can move dead letters to a destination, and a task cannot apply a filter.
+  const cannotFilter = needsDestination(props.scope.counted) && isFiltered;
+  const verb = `Redrive ${plural(asksDestination ? scope.counted.count : scope.count, "dead letter")}`;
   return (
     <>
-      <button type="button" className="button" disabled={isDisabled} onClick={ask}>
-        {isFiltered ? "Redrive matching …" : "Redrive all …"}
+      <button
+        type="button"
+        className="button"
+        disabled={isDisabled || cannotFilter}
+        title={cannotFilter ? "Clear the filters to redrive to a destination." : undefined}
+        onClick={ask}
+      >
+        {isFiltered && !cannotFilter ? "Redrive matching …" : "Redrive all …"}
       </button>
       <Confirm
         isOpen={isOpen}
         onClose={() => setOpen(false)}
-        title={`Redrive ${scope.amount}`}
-        text={`Each message returns to ${destination ?? "its source queue"} and runs again. ${scope.text}`}
-        action={`Redrive ${scope.amount}`}
+        title={verb}
+        text={
+          asksDestination
+            ? `Their source queues were deleted, so they run again in the queue that you name. ${scope.text}`
+            : describeReturn(scope)
+        }
+        action={verb}
         onConfirm={redrive}
-      />
+      >
+        {asksDestination && (
+          <Field label="Destination">
+            <QueueInput name="destination" />
+          </Field>
+        )}
+      </Confirm>
     </>
   );
+}
+
+function describeReturn({ counted, listed, text }: LetterScope): string {
+  const hasDeletedSource = counted.sources.some(({ kind }) => kind === "deleted");
+  return [
+    `Each message returns to ${counted.selection.source ?? "its source queue"} and runs again.`,
+    text,
+    hasDeletedSource &&
+      "Those of deleted queues stay: choose “From deleted queues” to give them a destination.",
+    listed !== undefined && "Keep this tab open until the redrive ends.",
+  ]
+    .filter(Boolean)
+    .join(" ");
 }

@@ -1,17 +1,12 @@
 /** The progress of a queue's newest redrive task, and its cancellation. */
-import { type MoveTask, ownerOfManagedQueue } from "@kqueuey/contract";
+import { type DeadLetterSelection, type MoveTask, managedQueueNameOf } from "@kqueuey/contract";
 import { type ReactNode, useCallback, useRef, useState } from "react";
 import { queueApi } from "../../api/clients.ts";
 import { type Live, usePolling } from "../../api/live.ts";
 import { Confirm } from "../../components/confirm.tsx";
 import { IfMayChange } from "../../components/if-may-change.tsx";
+import { describeLeft } from "../../messages/outcomes.ts";
 import { count, plural, timestamp } from "../../text/format.ts";
-
-/** A redrive task. */
-export interface RedriveTask extends MoveTask {
-  /** In a dead-letter queue that several queues may share, whose dead letters it moves. */
-  readonly scope: string | undefined;
-}
 
 const FAILURES: Readonly<Record<string, string>> = {
   "no-source": "a message has no source queue",
@@ -19,54 +14,43 @@ const FAILURES: Readonly<Record<string, string>> = {
   "too-long": "it took longer than 36 hours",
 };
 
-/**
- * Polls the tasks that redrive the dead letters of `source` from `store`, newest first. It calls `onMoved` when one starts
- * or ends.
- */
+/** Polls the tasks that may move the selected dead letters, newest first. It calls `onMoved` when one starts or ends. */
 export function useRedriveTasks(
-  store: string,
-  source: string | undefined,
+  { store, source }: DeadLetterSelection,
   onMoved: () => void,
-): Live<readonly RedriveTask[]> {
+): Live<readonly MoveTask[]> {
   const lastProgress = useRef<string>(undefined);
+  const notify = useRef(onMoved);
+  notify.current = onMoved;
   const load = useCallback(
     async (signal: AbortSignal) => {
       const { tasks } = await queueApi.listMoveTasks({ queue: store, source }, { signal });
       const moved = tasks.map(({ taskId, status }) => `${taskId} ${status}`).join();
-      if (lastProgress.current !== undefined && lastProgress.current !== moved) onMoved();
+      if (lastProgress.current !== undefined && lastProgress.current !== moved) notify.current();
       lastProgress.current = moved;
-      if (tasks.length === 0 || ownerOfManagedQueue(store) !== undefined)
-        return tasks.map((task) => ({ ...task, scope: undefined }));
-      // With the store itself as the source, the cluster lists only the tasks that cover all sources.
-      const whole = await queueApi.listMoveTasks({ queue: store, source: store }, { signal });
-      return tasks.map((task) => ({
-        ...task,
-        scope: whole.tasks.some(({ taskId }) => taskId === task.taskId)
-          ? `all dead letters in ${store}`
-          : `the dead letters of ${source ?? "one source queue"}`,
-      }));
+      return tasks;
     },
-    [store, source, onMoved],
+    [store, source],
   );
   return usePolling(load);
 }
 
 interface NewestTaskProps {
-  readonly tasks: Live<readonly RedriveTask[]>;
-  readonly store: string;
+  readonly tasks: Live<readonly MoveTask[]>;
+  readonly selection: DeadLetterSelection;
 }
 
 /** Shows the newest task and its progress. */
-export function NewestTask({ tasks, store }: NewestTaskProps): ReactNode {
+export function NewestTask({ tasks, selection }: NewestTaskProps): ReactNode {
   const [askedId, setAskedId] = useState<string>();
   const [task] = tasks.value ?? [];
   if (task === undefined) return null;
-  const { status, failure, taskId, startedAtMs, scope } = task;
+  const { status, failure, taskId, startedAtMs } = task;
+  const scope = describeScope(task, selection);
   const moved = Number(task.moved);
-  const skipped = Number(task.skipped);
   const toMove = Math.max(moved, Number(task.toMove));
   const cancel = async (): Promise<undefined> => {
-    await queueApi.cancelMoveTask({ queue: store, taskId }).finally(tasks.refresh);
+    await queueApi.cancelMoveTask({ queue: selection.store, taskId }).finally(tasks.refresh);
   };
   const statusTexts: Readonly<Record<string, string>> = {
     running: `Redriving: ${count(moved)} of ${count(toMove)}`,
@@ -78,9 +62,9 @@ export function NewestTask({ tasks, store }: NewestTaskProps): ReactNode {
     <div className="task">
       <p>
         {statusTexts[status] ?? status}
-        {skipped > 0 && `; ${count(skipped)} skipped because of occupied slots in the destination`}{" "}
+        {task.left.length > 0 && `. ${describeLeft(task.left)}`}{" "}
         <span className="quiet">
-          {scope !== undefined && `covers ${scope}, `}started {timestamp(Number(startedAtMs))}
+          covers {scope}, started {timestamp(Number(startedAtMs))}
         </span>
       </p>
       {status === "running" && (
@@ -95,7 +79,7 @@ export function NewestTask({ tasks, store }: NewestTaskProps): ReactNode {
             isOpen={askedId === taskId}
             onClose={() => setAskedId(undefined)}
             title="Cancel the redrive"
-            text={`${scope === undefined ? "" : `This redrive covers ${scope}. `}Cancelling it leaves ${plural(toMove - moved, "dead letter")} in place. Those that have been moved stay moved.`}
+            text={`This redrive covers ${scope}. Cancelling it leaves ${plural(toMove - moved, "dead letter")} in place. Those that have been moved stay moved.`}
             action="Cancel redrive"
             onConfirm={cancel}
           />
@@ -103,4 +87,12 @@ export function NewestTask({ tasks, store }: NewestTaskProps): ReactNode {
       )}
     </div>
   );
+}
+
+/** Says whose dead letters a task moves, because several queues may share their store. */
+function describeScope({ scope }: MoveTask, { store, source }: DeadLetterSelection): string {
+  if (scope === "source") return `the dead letters of ${source ?? "one source queue"}`;
+  if (scope === "deleted_sources") return "the dead letters of deleted queues";
+  const isManaged = source !== undefined && store === managedQueueNameOf(source);
+  return `all dead letters ${isManaged ? `of ${source}` : `in ${store}`}`;
 }

@@ -2,8 +2,7 @@
  * Loads dead letters in bulk, and searches them. The cluster has no index of failure reasons, so the browser groups a
  * bounded number of messages. Only the node decides what matches a search, as it does for the command line.
  */
-import { sourceOf } from "@kqueuey/client/shared";
-import { ownerOfManagedQueue, type PeekedMessage } from "@kqueuey/contract";
+import type { DeadLetterSelection, PeekedMessage } from "@kqueuey/contract";
 import { inspectApi } from "../../api/clients.ts";
 import type { Peek, PeekQuery } from "../../messages/peek.ts";
 
@@ -18,15 +17,12 @@ const PAGES_MAX = SCAN_MESSAGES_MAX / PAGE_SIZE;
 /** Loads the dead letters after `query.after`, oldest first. The result has a cursor if the scan reached its bound. */
 export async function scanDeadLetters(query: PeekQuery, signal: AbortSignal): Promise<Peek> {
   const letters: PeekedMessage[] = [];
-  const isDeadLetterQueue =
-    query.state === "dead_letters" || ownerOfManagedQueue(query.queue) !== undefined;
   let { after } = query;
   for (let pages = 1; ; pages++) {
     const request = { ...query, after, limit: PAGE_SIZE, bodyBytes: SCAN_BODY_BYTES };
     const { messages, nextAfter, queue } = await inspectApi.peekMessages(request, { signal });
-    const found = messages.filter((one) => isDeadLetterQueue || sourceOf(one) !== undefined);
     // A message that is moving has already been redriven.
-    letters.push(...found.filter(({ state }) => state !== "moving"));
+    letters.push(...messages.filter(({ state }) => state !== "moving"));
     if (nextAfter === undefined || pages === PAGES_MAX) {
       return { messages: letters, nextAfter, queue, atMs: Date.now() };
     }
@@ -42,7 +38,7 @@ export interface LetterMatches {
 
 /** Finds the dead letters that contain `search`, as far as they are loaded. */
 export async function searchLetters(
-  query: Pick<PeekQuery, "queue" | "state"> & { readonly search: string },
+  query: { readonly selection: DeadLetterSelection; readonly search: string },
   loaded: readonly PeekedMessage[],
   signal: AbortSignal,
 ): Promise<LetterMatches> {

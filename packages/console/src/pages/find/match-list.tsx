@@ -1,6 +1,7 @@
 /** The messages that a search has found, in the order of their sends, which is the path of a job through the queues. */
 import { escapeDisplayControls, type FindMessagesResponse } from "@kqueuey/contract";
 import type { ReactNode } from "react";
+import { sourceNameOf } from "../../api/dead-letter.ts";
 import { Link } from "../../components/link.tsx";
 import { excerptOf, metaOf, reasonOf, stateOf } from "../../messages/message-list.tsx";
 import { timestamp } from "../../text/format.ts";
@@ -12,7 +13,7 @@ export function MatchList({ matches }: Pick<FindMessagesResponse, "matches">): R
       {matches.map(({ queue, holder, state, message }) => {
         if (message === undefined) return null;
         const { messageId: id, finished, sentAtMs } = message;
-        const [meta, reason] = [metaOf(message), reasonOf(message, queue)];
+        const [meta, reason] = [metaOf(message), reasonOf(message, sourceNameOf(message))];
         return (
           <li key={`${holder} ${id} ${finished?.finishedAtMs}`}>
             <Link to={{ page: "message", queue: holder, id }} className="match">

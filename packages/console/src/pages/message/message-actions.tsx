@@ -9,6 +9,7 @@ import { Confirm } from "../../components/confirm.tsx";
 import { Dialog } from "../../components/dialog.tsx";
 import { Check, Duration, Field, Form, optionalDurationIn } from "../../components/form.tsx";
 import { Icon } from "../../components/icon.tsx";
+import { Link } from "../../components/link.tsx";
 import { INCOMPLETE_WARNING } from "../../messages/bulk-change.ts";
 import { whyUnchanged } from "../../messages/outcomes.ts";
 import { goTo } from "../../routes.ts";
@@ -22,14 +23,20 @@ interface ActionProps {
 
 /** Offers redrive and delete for a dead letter, and reschedule and cancel for any other message. */
 export function MessageActions(props: ActionProps): ReactNode {
-  const { source, disabledReason } = props.choices;
+  const { queue, isDeadLetter, source, disabledReason } = props.choices;
   return (
     <div className="message-actions">
       <div className="buttons">
-        {source === undefined ? <Reschedule {...props} /> : <Redrive {...props} source={source} />}
-        {/* The key closes an open confirmation when someone else redrives the message. */}
-        <Cancel key={source} {...props} />
+        {!isDeadLetter && <Reschedule {...props} />}
+        {source !== undefined && <Redrive {...props} source={source} />}
+        <Cancel {...props} />
       </div>
+      {isDeadLetter && source === undefined && (
+        <p className="quiet">
+          To redrive it, choose “From deleted queues” in the{" "}
+          <Link to={{ page: "queue", queue, tab: "dead-letters" }}>dead letters of {queue}</Link>.
+        </p>
+      )}
       {disabledReason !== undefined && <p className="quiet">{disabledReason}</p>}
     </div>
   );
@@ -125,8 +132,7 @@ function Cancel({ id, choices, onChange }: ActionProps): ReactNode {
   const toasts = Toast.useToastManager();
   const [isOpen, setOpen] = useState(false);
   const running = choices.isRunning === true;
-  const [verb, done] =
-    choices.source === undefined ? ["Cancel", "cancelled"] : ["Delete", "deleted"];
+  const [verb, done] = choices.isDeadLetter ? ["Delete", "deleted"] : ["Cancel", "cancelled"];
   const cancel = async (): Promise<string | undefined> => {
     const target = { case: "messageId", value: id } as const;
     const { outcome } = await jobApi.cancelMessage({ queue: choices.queue, target, running });

@@ -19,12 +19,24 @@ test("the actions of a message are disabled with the reason while it runs", () =
 test("a dead letter can be redriven from the page of its source and of its dead-letter queue", () => {
   expect(choicesFor({ reason: "dead_letter", deadLetterQueue: "dead" })).toEqual({
     queue: "dead",
+    isDeadLetter: true,
     source: "orders",
   });
   const explained = create(ExplainMessageResponseSchema, { reason: "ready" });
-  const message = create(PeekedMessageSchema, { state: "ready", deadLetterSource: "orders" });
+  const message = create(PeekedMessageSchema, {
+    state: "ready",
+    isDeadLetter: true,
+    deadLetterSource: "orders",
+  });
   expect(choicesOf("dead", { explained, message })).toEqual({
     queue: "dead",
+    isDeadLetter: true,
     source: "orders",
   });
+});
+
+test("a dead letter of a deleted queue is a dead letter without a source", () => {
+  const explained = create(ExplainMessageResponseSchema, { reason: "ready" });
+  const message = create(PeekedMessageSchema, { state: "ready", isDeadLetter: true });
+  expect(choicesOf("dead", { explained, message })).toEqual({ queue: "dead", isDeadLetter: true });
 });

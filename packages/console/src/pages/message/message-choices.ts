@@ -6,7 +6,8 @@ import type { Lookup } from "./find-message.ts";
 export interface MessageChoices {
   /** The queue that stores the message. Deleting a dead letter there cannot remove a job that was just redriven. */
   readonly queue: string;
-  /** For a dead letter, the queue to which a redrive returns it. */
+  readonly isDeadLetter?: true;
+  /** For a dead letter, the queue to which a redrive returns it, unless that queue has been deleted. */
   readonly source: string | undefined;
   readonly disabledReason: string | undefined;
   /** A running message cannot be rescheduled, but it can be cancelled. */
@@ -24,11 +25,13 @@ export function choicesOf(
   // A key that may not read the message still gets the explanation.
   const state = message?.state ?? explained.reason;
   const isHeld = state === "in_flight" || state === "moving";
+  const isOwnLetter = explained.reason === "dead_letter";
   return {
+    ...((isOwnLetter || message?.isDeadLetter) && { isDeadLetter: true }),
     ...(state === "in_flight" && { isRunning: true }),
     ...(explained.reason === "children" && { waitsForChildren: true }),
     queue: explained.deadLetterQueue ?? queue,
-    source: explained.deadLetterQueue === undefined ? message?.deadLetterSource : queue,
+    source: message?.deadLetterSource ?? (isOwnLetter ? queue : undefined),
     disabledReason: isHeld ? whyUnchanged(state) : undefined,
   };
 }

@@ -54,7 +54,7 @@ export function Message({ queue, id }: MessageProps): ReactNode {
     <Page title="Message" breadcrumbs={above}>
       <section className="panel" aria-label="Status">
         <p className="sentence" role="status">
-          {headlineOf(queue, message, explained)}
+          {headlineOf(message, explained)}
         </p>
         {blockedBy !== undefined && (
           <Link to={{ page: "message", queue, id: blockedBy }}>
@@ -63,7 +63,7 @@ export function Message({ queue, id }: MessageProps): ReactNode {
         )}
         {message !== undefined && (
           <ol className="life">
-            {timelineOf(queue, message, explained, receivesMax).map(({ title, text, when }) => (
+            {timelineOf(message, explained, receivesMax).map(({ title, text, when }) => (
               <li key={title} className={`life__step life__step--${when}`}>
                 <p className="life__title">{title}</p>
                 <p className="quiet">{escapeDisplayControls(text)}</p>
@@ -71,7 +71,15 @@ export function Message({ queue, id }: MessageProps): ReactNode {
             ))}
           </ol>
         )}
-        {choices !== undefined && <MessageActions id={id} choices={choices} onChange={refresh} />}
+        {choices !== undefined && (
+          // The key closes an open confirmation when the message is redriven, even if it has already failed again.
+          <MessageActions
+            key={`${choices.queue} ${explained.sequence}`}
+            id={id}
+            choices={choices}
+            onChange={refresh}
+          />
+        )}
       </section>
       {result !== undefined && <Result response={result} />}
       <Attempts

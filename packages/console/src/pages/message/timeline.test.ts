@@ -9,7 +9,6 @@ function currentTextFor(reason: string, remainingMs?: bigint): string | undefine
   const message = create(PeekedMessageSchema, { state: "ready" });
   const explanation = { reason, ...(remainingMs !== undefined && { remainingMs }) };
   const timeline = timelineOf(
-    "orders",
     message,
     create(ExplainMessageResponseSchema, explanation),
     undefined,
@@ -19,12 +18,18 @@ function currentTextFor(reason: string, remainingMs?: bigint): string | undefine
 
 test("the headline of a dead letter names its source queue and its failure reason", () => {
   const explained = create(ExplainMessageResponseSchema, { text: "ready", reason: "ready" });
-  const headline = (fields: { deadLetterSource?: string; lastFailure?: string }): string =>
-    headlineOf("dead", create(PeekedMessageSchema, { state: "ready", ...fields }), explained);
-  expect(headline({ deadLetterSource: "orders", lastFailure: "no total" })).toBe(
-    "Dead-lettered from orders: no total.",
+  const headline = (fields: {
+    isDeadLetter?: boolean;
+    deadLetterSource?: string;
+    lastFailure?: string;
+  }): string => headlineOf(create(PeekedMessageSchema, { state: "ready", ...fields }), explained);
+  expect(
+    headline({ isDeadLetter: true, deadLetterSource: "orders", lastFailure: "no total" }),
+  ).toBe("Dead-lettered from orders: no total.");
+  expect(headline({ isDeadLetter: true, deadLetterSource: "orders" })).toContain(
+    "no failure reason was reported",
   );
-  expect(headline({ deadLetterSource: "orders" })).toContain("no failure reason was reported");
+  expect(headline({ isDeadLetter: true })).toContain("Dead-lettered from a deleted queue");
   expect(headline({ lastFailure: "no total" })).toBe("Ready.");
 });
 
@@ -42,7 +47,7 @@ test("a ready message is shown as receivable only if nothing holds it back", () 
 test("the timeline distinguishes a postponed message from one that was sent with a delay", () => {
   const message = create(PeekedMessageSchema, { state: "delayed" });
   const titles = (fields: { postponements?: number }): string[] =>
-    timelineOf("orders", message, create(ExplainMessageResponseSchema, fields), undefined).map(
+    timelineOf(message, create(ExplainMessageResponseSchema, fields), undefined).map(
       ({ title }) => title,
     );
   expect(titles({ postponements: 2 })).toEqual(["Sent", "Received", "Postponed", "Delayed"]);
@@ -64,7 +69,7 @@ test.each([
     ...fields,
   });
   const explained = create(ExplainMessageResponseSchema, { postponements: 1 });
-  const steps = timelineOf("orders", message, explained, undefined);
+  const steps = timelineOf(message, explained, undefined);
   const titles = steps.filter(({ when }) => when !== "next").map(({ title }) => title);
   expect(titles.join(", ")).toBe(`Sent, ${expected}`);
 });
@@ -72,14 +77,15 @@ test.each([
 test.each([
   ["orders", { reason: "dead_letter", deadLetterQueue: "orders.dead" }],
   ["failed-orders", { reason: "ready" }],
-])("a dead letter's timeline in %s names the error and ends as a dead letter", (queue, fields) => {
+])("a dead letter's timeline in %s names the error and ends as a dead letter", (_queue, fields) => {
   const message = create(PeekedMessageSchema, {
     state: "ready",
     receiveCount: 3,
+    isDeadLetter: true,
     deadLetterSource: "orders",
     lastFailure: "no total",
   });
-  const steps = timelineOf(queue, message, create(ExplainMessageResponseSchema, fields), undefined);
+  const steps = timelineOf(message, create(ExplainMessageResponseSchema, fields), undefined);
   expect(steps.slice(1).map(({ title, text }) => `${title}. ${text}`)).toEqual([
     "3 attempts. Last error: no total",
     "Dead letter. It does not run in orders again unless it is redriven.",
@@ -91,7 +97,7 @@ test("the timeline of a cancelled job that still runs promises no acknowledgemen
     state: "in_flight",
     heldBy: { isCancelled: true },
   });
-  const steps = timelineOf("orders", message, create(ExplainMessageResponseSchema), 3);
+  const steps = timelineOf(message, create(ExplainMessageResponseSchema), 3);
   expect(steps.map(({ title }) => title)).toEqual(["Sent", "Cancelled", "Removed"]);
 });
 
@@ -103,7 +109,7 @@ test("the timeline of a redriven job shows the redrive before its next receive",
     job: { attempts: [{ number: 3, isBeforeRedrive: true }] },
     finished: { outcome: "done" },
   });
-  const steps = timelineOf("orders", message, create(ExplainMessageResponseSchema), undefined);
+  const steps = timelineOf(message, create(ExplainMessageResponseSchema), undefined);
   expect(steps.map(({ title }) => title)).toEqual([
     "Sent",
     "Redriven",

@@ -1,8 +1,7 @@
 /** Builds a message's headline and its timeline: past events, its current state, and what happens next. */
 
-import { sourceOf } from "@kqueuey/client/shared";
 import type { ExplainMessageResponse, PeekedMessage } from "@kqueuey/contract";
-import { failureOf } from "../../api/dead-letter.ts";
+import { failureOf, sourceNameOf } from "../../api/dead-letter.ts";
 import { describeRun, outcomeOf } from "../../messages/finished.ts";
 import { duration, plural, sentence, timestamp } from "../../text/format.ts";
 
@@ -13,33 +12,24 @@ export interface Step {
   readonly when: "past" | "now" | "next";
 }
 
-/** Returns the sentence that summarises a message of `queue`. For a dead letter, it says where and why it failed. */
+/** Returns the sentence that summarises a message. For a dead letter, it says where and why it failed. */
 export function headlineOf(
-  queue: string,
   message: PeekedMessage | undefined,
   explained: ExplainMessageResponse,
 ): string {
-  const source = message && deadLetterSourceOf(queue, message, explained);
+  const source = message && waitingLetterSourceOf(message);
   if (message === undefined || source === undefined) return sentence(explained.text);
   const why = failureOf(message) ?? "no failure reason was reported";
   return sentence(`dead-lettered from ${source}: ${why}`);
 }
 
 /** Returns the queue in which the message failed, if it is now a dead letter that is not in flight. */
-function deadLetterSourceOf(
-  queue: string,
-  message: PeekedMessage,
-  { deadLetterQueue }: ExplainMessageResponse,
-): string | undefined {
-  if (message.state !== "ready") return undefined;
-  const source = sourceOf(message);
-  // A copy that a worker dead-lettered still names its source after it was redriven there.
-  return source === (deadLetterQueue ?? queue) ? undefined : source;
+function waitingLetterSourceOf(message: PeekedMessage): string | undefined {
+  return message.state === "ready" ? sourceNameOf(message) : undefined;
 }
 
 /** Returns the timeline. `receivesMax` is the number of receives after which the message is dead-lettered. */
 export function timelineOf(
-  queue: string,
   message: PeekedMessage,
   explained: ExplainMessageResponse,
   receivesMax: number | undefined,
@@ -70,13 +60,16 @@ export function timelineOf(
     const text = failure ? `Last error: ${failure}` : "No failure reason was reported.";
     steps.push({ title: plural(receiveCount, "attempt"), text, when: "past" });
   }
-  const source = deadLetterSourceOf(queue, message, explained);
+  const source = waitingLetterSourceOf(message);
   if (source !== undefined) {
-    const text = `It does not run in ${source} again unless it is redriven.`;
+    const text =
+      message.deadLetterSource === undefined
+        ? "It does not run again unless it is redriven to another queue."
+        : `It does not run in ${source} again unless it is redriven.`;
     return [...steps, { title: "Dead letter", text, when: "now" }];
   }
-  if (message.deadLetterSource !== undefined) {
-    const title = `Dead-lettered from ${message.deadLetterSource}`;
+  if (message.isDeadLetter) {
+    const title = `Dead-lettered from ${sourceNameOf(message)}`;
     steps.push({ title, text: "It was moved to the dead-letter queue.", when: "past" });
   }
   if (!beginsUncounted) {

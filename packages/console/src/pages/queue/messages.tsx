@@ -12,7 +12,13 @@ import { SearchField, useDebounced } from "../../components/search-field.tsx";
 import { type BulkAction, useBulkChange } from "../../messages/bulk-change.ts";
 import { describeCoverage } from "../../messages/finished.ts";
 import { PartlySearched } from "../../messages/partly-searched.tsx";
-import { fetchMatches, type Peek, type PeekState, usePeek } from "../../messages/peek.ts";
+import {
+  fetchLetters,
+  fetchMatches,
+  type Peek,
+  type PeekState,
+  usePeek,
+} from "../../messages/peek.ts";
 import { BulkProgress, SelectableList } from "../../messages/selectable-list.tsx";
 import { currentFilters, replaceFilters } from "../../routes.ts";
 import { count, plural, sentence, shortCount } from "../../text/format.ts";
@@ -184,7 +190,10 @@ interface ResultsProps {
 
 function Results({ queue, view, search, groupId }: ResultsProps): ReactNode {
   const isFiltered = search !== "" || groupId !== "";
-  const fetchMessages = useMemo(() => fetchMatches({ search, groupId }), [search, groupId]);
+  const fetchMessages = useMemo(() => {
+    const fetchPage = fetchMatches({ search, groupId });
+    return view.state === "dead_letters" ? fetchLetters({ source: queue }, fetchPage) : fetchPage;
+  }, [queue, view.state, search, groupId]);
   const { peek, problem, isBusy, again, more } = usePeek(queue, view.state, fetchMessages);
   const bulk = useBulkChange(again);
   if (peek === undefined)

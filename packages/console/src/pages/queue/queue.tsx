@@ -5,16 +5,20 @@ import { isFifoQueueName, type ListQueueStatsResponse, type QueueStats } from "@
 import { type ReactNode, useCallback } from "react";
 import { inspectApi, NO_TIMEOUT, queueApi } from "../../api/clients.ts";
 import { useStream } from "../../api/live.ts";
-import { formatBound, useOwnDeadLetters } from "../../api/own-dead-letters.ts";
 import { useWorkerLists } from "../../api/worker-lists.ts";
 import { Link } from "../../components/link.tsx";
 import { Loading, Notices } from "../../components/notice.tsx";
 import { queueNotices, unknownHealthOf, useQueueHealth } from "../../health/queue-health.ts";
 import { goTo, QUEUE_TABS, type QueueTab } from "../../routes.ts";
+import {
+  formatBound,
+  ownDeadLettersOf,
+  storedDeadLettersOf,
+  sumOf,
+} from "../../stats/dead-letter-counts.ts";
 import { recordSample } from "../../stats/samples.ts";
 import { shortCount } from "../../text/format.ts";
 import { DeadLetters } from "../dead-letters/dead-letters.tsx";
-import { EarlierDeadLetters } from "../dead-letters/earlier-dead-letters.tsx";
 import { Page } from "../page.tsx";
 import { Schedules } from "../schedules/schedules.tsx";
 import { Actions } from "./actions.tsx";
@@ -55,7 +59,6 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
     health.refresh();
   };
   const workers = useWorkerLists(tab === "now" ? [queue] : [], WORKERS_EVERY_MS);
-  const deadLettersOf = useOwnDeadLetters(value?.stats ?? []);
   const above = <Link to={{ page: "queues" }}>Queues</Link>;
   if (value === undefined) {
     return (
@@ -65,7 +68,6 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
     );
   }
   const { description } = value;
-  const deadLetters = value.stats[0] && deadLettersOf(value.stats[0]);
   const isPaused = description.pausedAtMs !== undefined;
   const marks = (
     <>
@@ -86,16 +88,15 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
         value={tab}
         onValueChange={(next: QueueTab) => goTo({ page: "queue", queue, tab: next })}
       >
-        <TabList current={tab} deadLetters={deadLetters} schedules={description.jobs?.schedules} />
+        <TabList current={tab} stats={value.stats[0]} schedules={description.jobs?.schedules} />
         <Tabs.Panel value="now">
-          <StatsTab {...value} deadLetters={deadLetters} workers={workers.get(queue) ?? {}} />
+          <StatsTab {...value} workers={workers.get(queue) ?? {}} />
         </Tabs.Panel>
         <Tabs.Panel value="messages">
           <Messages description={description} />
         </Tabs.Panel>
         <Tabs.Panel value="dead-letters">
-          <EarlierDeadLetters description={description} />
-          <DeadLetters description={description} onChange={refresh} />
+          <DeadLetters queue={queue} onChange={refresh} />
         </Tabs.Panel>
         <Tabs.Panel value="schedules">
           <Schedules description={description} onChange={refresh} />
@@ -110,14 +111,14 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
 
 interface TabListProps {
   readonly current: QueueTab;
-  readonly deadLetters: Amount | undefined;
+  readonly stats: QueueStats | undefined;
   readonly schedules: number | undefined;
 }
 
 /** A queue without schedules has no tab for them, and its actions menu leads there instead. */
-function TabList({ current, deadLetters, schedules = 0 }: TabListProps): ReactNode {
+function TabList({ current, stats, schedules = 0 }: TabListProps): ReactNode {
   const counts: Partial<Record<QueueTab, Amount | undefined>> = {
-    "dead-letters": deadLetters,
+    "dead-letters": stats && sumOf([ownDeadLettersOf(stats), storedDeadLettersOf(stats)]),
     schedules: { count: schedules, isExact: true },
   };
   const tabs = QUEUE_TABS.filter(

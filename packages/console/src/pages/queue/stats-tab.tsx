@@ -1,5 +1,4 @@
 /** The statistics tab of the queue page. */
-import type { Amount } from "@kqueuey/client/shared";
 import type { DescribeQueueResponse, QueueStats } from "@kqueuey/contract";
 import { type ReactNode, useCallback, useState } from "react";
 import type { WorkerList } from "../../api/worker-lists.ts";
@@ -18,12 +17,11 @@ interface StatsTabProps {
   readonly description: DescribeQueueResponse;
   /** This queue's statistics as a list with one element, or an empty list if the node did not report the queue. */
   readonly stats: readonly QueueStats[];
-  readonly deadLetters: Amount | undefined;
   readonly workers: WorkerList;
 }
 
 /** Shows a queue's statistics and workers, and says if messages have expired or groups are being deprioritised. */
-export function StatsTab({ description, stats, deadLetters, workers }: StatsTabProps): ReactNode {
+export function StatsTab({ description, stats, workers }: StatsTabProps): ReactNode {
   const { queue, noisyGroups, availableQuiet, partitions } = description;
   // Without a worker, the jobs would wait even if there were no limit.
   const {
@@ -46,7 +44,6 @@ export function StatsTab({ description, stats, deadLetters, workers }: StatsTabP
         label="Statistics"
         queue={queue}
         stats={stats[0]}
-        deadLetters={deadLetters}
         createdAtMs={description.createdAtMs}
       />
       {mayRead && <Workers {...workers} />}

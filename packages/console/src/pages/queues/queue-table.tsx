@@ -1,12 +1,12 @@
 /** The table of queues. It renders only the rows near the viewport, so it stays fast with thousands of queues. */
-import { type Amount, formatAmount } from "@kqueuey/client/shared";
+import { formatAmount } from "@kqueuey/client/shared";
 import type { QueueStats } from "@kqueuey/contract";
 import type { ReactNode } from "react";
-import { formatBound, useOwnDeadLetters } from "../../api/own-dead-letters.ts";
 import { FailureRate } from "../../components/failure-rate.tsx";
 import { Icon } from "../../components/icon.tsx";
 import { Link } from "../../components/link.tsx";
 import { Sparkline } from "../../components/sparkline.tsx";
+import { formatBound, ownDeadLettersOf } from "../../stats/dead-letter-counts.ts";
 import { failedPercentOf } from "../../stats/failure-rate.ts";
 import { samplesOf } from "../../stats/samples.ts";
 import { useStore } from "../../store.ts";
@@ -25,7 +25,7 @@ interface Column {
   readonly isExtra?: boolean;
   /** Whether the heading or the values need more than the usual width. */
   readonly isWide?: boolean;
-  readonly of: (queue: QueueStats, deadLetters: Amount) => ReactNode;
+  readonly of: (queue: QueueStats) => ReactNode;
 }
 
 const COLUMNS: readonly Column[] = [
@@ -60,8 +60,7 @@ const COLUMNS: readonly Column[] = [
     name: "Dead letters",
     isWide: true,
     isExtra: true,
-    of: (queue, deadLetters) =>
-      queue.deadLetterQueue === undefined ? "" : formatBound(deadLetters, shortCount),
+    of: deadLettersCellOf,
   },
   { name: "Workers", isExtra: true, of: (queue) => count(queue.workers) },
 ];
@@ -77,7 +76,6 @@ export function QueueTable({ list, drawn }: QueueTableProps): ReactNode {
   const first = Math.min(drawn.first, Math.max(0, found - drawn.count));
   const last = Math.min(found, first + drawn.count);
   const indexes = Array.from({ length: last - first }, (_, index) => first + index);
-  const deadLettersOf = useOwnDeadLetters(indexes.flatMap((index) => rows.get(index) ?? []));
   return (
     <table className="table" aria-rowcount={found + 1}>
       <thead>
@@ -92,12 +90,7 @@ export function QueueTable({ list, drawn }: QueueTableProps): ReactNode {
       <tbody>
         <Gap rows={first} />
         {indexes.map((rowIndex) => (
-          <Row
-            key={rowIndex}
-            rowIndex={rowIndex}
-            queue={rows.get(rowIndex)}
-            deadLettersOf={deadLettersOf}
-          />
+          <Row key={rowIndex} rowIndex={rowIndex} queue={rows.get(rowIndex)} />
         ))}
         <Gap rows={found - last} />
       </tbody>
@@ -136,11 +129,9 @@ function Head(column: Omit<Column, "of">): ReactNode {
 function Row({
   rowIndex,
   queue,
-  deadLettersOf,
 }: {
   readonly rowIndex: number;
   readonly queue: QueueStats | undefined;
-  readonly deadLettersOf: (queue: QueueStats) => Amount;
 }): ReactNode {
   if (queue === undefined) {
     return (
@@ -149,7 +140,8 @@ function Row({
       </tr>
     );
   }
-  const deadLetters = deadLettersOf(queue);
+  const deadLetters = ownDeadLettersOf(queue);
+  const { heldDeadLetters = 0 } = queue;
   return (
     <tr aria-rowindex={rowIndex + 2}>
       <td className="table__name">
@@ -160,9 +152,12 @@ function Row({
         {deadLetters.count > 0 && (
           <span className="table__dead">{formatAmount(deadLetters, "dead letter")}</span>
         )}
+        {deadLetters.count === 0 && heldDeadLetters > 0 && (
+          <span className="table__dead">stores {formatAmount(heldDeadLetters, "dead letter")}</span>
+        )}
       </td>
       {COLUMNS.map((column) => {
-        const text = column.of(queue, deadLetters);
+        const text = column.of(queue);
         return (
           <td
             key={column.name}
@@ -176,6 +171,19 @@ function Row({
         <Sparkline points={samplesOf(queue.queue)} />
       </td>
     </tr>
+  );
+}
+
+/** Shows the queue's own dead letters and, below them, those that it stores. */
+function deadLettersCellOf(queue: QueueStats): ReactNode {
+  const { deadLetterQueue, heldDeadLetters = 0 } = queue;
+  const own = deadLetterQueue === undefined ? "" : formatBound(ownDeadLettersOf(queue), shortCount);
+  if (heldDeadLetters === 0) return own;
+  return (
+    <>
+      {own !== "0" && own}
+      <span className="table__stored">{shortCount(heldDeadLetters)} stored</span>
+    </>
   );
 }
 

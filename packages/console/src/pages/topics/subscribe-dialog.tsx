@@ -1,16 +1,12 @@
 /** The dialog that subscribes a queue to a topic, or edits a subscription. */
 import { Toast } from "@base-ui/react/toast";
 import type { Subscription } from "@kqueuey/contract";
-import { type InputHTMLAttributes, type ReactNode, useCallback, useId, useState } from "react";
-import { queueApi, topicApi } from "../../api/clients.ts";
-import { usePolling } from "../../api/live.ts";
+import type { ReactNode } from "react";
+import { topicApi } from "../../api/clients.ts";
 import { Dialog } from "../../components/dialog.tsx";
 import { EditForm } from "../../components/edit-form.tsx";
 import { Check, Field, Form, textIn } from "../../components/form.tsx";
-import { useDebounced } from "../../components/search-field.tsx";
-
-const SUGGESTIONS_MAX = 20;
-const SUGGESTIONS_REFRESH_MS = 60_000;
+import { QueueInput } from "../../components/queue-input.tsx";
 
 interface SubscribeDialogProps {
   readonly topic: string;
@@ -113,35 +109,6 @@ function Fields({ edited }: Pick<SubscribeDialogProps, "edited">): ReactNode {
         hint="Wraps each message in the JSON document that consumers of Amazon SNS expect."
         isChecked={edited?.envelope ?? false}
       />
-    </>
-  );
-}
-
-/** A text field that suggests the queues whose names start with its text. */
-function QueueInput(props: InputHTMLAttributes<HTMLInputElement>): ReactNode {
-  const id = useId();
-  const [typed, setTyped] = useState("");
-  const prefix = useDebounced(typed.trim());
-  const load = useCallback(
-    (signal: AbortSignal) => queueApi.listQueues({ prefix, limit: SUGGESTIONS_MAX }, { signal }),
-    [prefix],
-  );
-  const { value } = usePolling(load, SUGGESTIONS_REFRESH_MS, { hasFigures: false });
-  return (
-    <>
-      <input
-        {...props}
-        list={id}
-        onChange={({ target }) => setTyped(target.value)}
-        autoComplete="off"
-        autoCapitalize="none"
-        spellCheck={false}
-      />
-      <datalist id={id}>
-        {value?.queues.map((queue) => (
-          <option key={queue} value={queue} />
-        ))}
-      </datalist>
     </>
   );
 }

@@ -9,7 +9,7 @@ import {
 import { useCallback } from "react";
 import { inspectApi, NO_TIMEOUT } from "../../api/clients.ts";
 import { useStream } from "../../api/live.ts";
-import { useOwnDeadLetters } from "../../api/own-dead-letters.ts";
+import { ownDeadLettersOf } from "../../stats/dead-letter-counts.ts";
 
 /** The number of dead letters of each subscribed queue that the access key may see, by name. */
 export type SubscriberStats = ReadonlyMap<string, Amount>;
@@ -36,18 +36,8 @@ export function useSubscriberStats(
     [names],
   );
   const { value } = useStream(watch, queuesOf);
-  const deadLettersOf = useOwnDeadLetters(value ?? []);
   if (names === "" || value === undefined) return undefined;
-  return new Map(value.map((stats) => [stats.queue, deadLettersOf(stats)]));
-}
-
-/** Adds up the dead letters of the subscribed queues. */
-export function totalDeadLetters(subscribers: SubscriberStats): Amount {
-  const amounts = [...subscribers.values()];
-  return {
-    count: amounts.reduce((sum, { count }) => sum + count, 0),
-    isExact: amounts.every(({ isExact }) => isExact),
-  };
+  return new Map(value.map((stats) => [stats.queue, ownDeadLettersOf(stats)]));
 }
 
 function queuesOf({ queues }: ListQueueStatsResponse): readonly QueueStats[] {

@@ -3,18 +3,18 @@ import { isFifoQueueName, type TopicCounts, type TopicSummary } from "@kqueuey/c
 import { type ReactNode, useCallback, useState } from "react";
 import { topicApi } from "../../api/clients.ts";
 import { usePolling } from "../../api/live.ts";
-import { formatBound } from "../../api/own-dead-letters.ts";
 import { ActionMenu, MenuItem } from "../../components/action-menu.tsx";
 import { Icon } from "../../components/icon.tsx";
 import { Link } from "../../components/link.tsx";
 import { LoadError, Loading, Notices } from "../../components/notice.tsx";
 import { Stat } from "../../components/stats-panel.tsx";
 import { subscriptionFindings } from "../../health/topic-findings.ts";
+import { formatBound, sumOf } from "../../stats/dead-letter-counts.ts";
 import { age, duration, plural, rate, shortCount } from "../../text/format.ts";
 import { Page } from "../page.tsx";
 import { FanOut } from "./fan-out.tsx";
 import { type Sample, SampleFields } from "./sample.tsx";
-import { type SubscriberStats, totalDeadLetters, useSubscriberStats } from "./subscriber-stats.ts";
+import { type SubscriberStats, useSubscriberStats } from "./subscriber-stats.ts";
 import { type TopicAction, TopicDialog } from "./topic-dialog.tsx";
 
 const FINDINGS_SHOWN = 3;
@@ -165,7 +165,9 @@ function Totals({ counts, subscribers }: TotalsProps): ReactNode {
           name="Dead letters"
           note={subscribers !== undefined && `across ${plural(subscribers.size, "queue")}`}
         >
-          {subscribers === undefined ? "–" : formatBound(totalDeadLetters(subscribers), shortCount)}
+          {subscribers === undefined
+            ? "–"
+            : formatBound(sumOf([...subscribers.values()]), shortCount)}
         </Stat>
       </dl>
     </section>
