@@ -1,5 +1,5 @@
 /**
- * Pins the checkpoints of feature level 6 and later for states that the recorded data directories lack, because they are
+ * Pins the checkpoints from feature level 6 on, for states that the recorded data directories lack, because they are
  * brief, or need an upgrade, access keys or a shortage of memory. Released versions have written these checkpoints, so
  * an existing row must never change.
  */

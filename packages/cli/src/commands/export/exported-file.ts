@@ -32,7 +32,7 @@ interface Draft {
   readonly omitted: string[];
 }
 
-/** A managed dead-letter queue that follows its owner keeps messages for as long as the owner does, and at least this long. */
+/** A managed dead-letter queue inherits its owner's retention period, and at least this one. */
 const MANAGED_RETENTION_MS = 14 * 86_400_000;
 
 /** Returns the file for an inventory. */

@@ -25,7 +25,7 @@ export function isManagedQueue(name: string): boolean {
   return MANAGED_NAME.test(name);
 }
 
-/** Returns the retention period that a managed queue inherits. It keeps a message at least as long as its owner does. */
+/** Returns the retention period that a managed queue inherits, which is never shorter than its owner's. */
 export function managedRetentionMs(ownerRetentionMs: number): number {
   return Math.max(MANAGED_RETENTION_MS_MIN, ownerRetentionMs);
 }

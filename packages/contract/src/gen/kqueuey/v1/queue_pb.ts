@@ -295,12 +295,12 @@ export type DescribeQueueResponse = Message<"kqueuey.v1.DescribeQueueResponse"> 
   topics?: QueueTopics | undefined;
 
   /**
-   * The names of the stored attributes that only the SQS API can read and change, such as `Policy`.
+   * The names of the attributes that only the SQS API can read, such as `Policy`.
    */
   awsAttributes: string[];
 
   /**
-   * True for a managed dead-letter queue whose retention a user has set, so that it no longer follows its owner.
+   * Whether a user has set the retention of this managed queue.
    */
   hasOwnRetention: boolean;
 };
