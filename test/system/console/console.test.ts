@@ -147,7 +147,7 @@ describe("the console", () => {
     if (isRewriting) await saveScreenshot(page, "message");
 
     await page.goto(consoleUrl("/queues/invoices/dead-letters"));
-    await page.getByText("From invoices: the total is not a number").first().waitFor();
+    await page.locator("summary", { hasText: "the total is not a number" }).first().waitFor();
     await page.locator("summary").first().click();
     await page.getByText("View timeline").click();
     await page.getByText("Dead-lettered from invoices: the total is not a number").waitFor();
