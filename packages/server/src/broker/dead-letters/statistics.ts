@@ -83,7 +83,7 @@ export async function readTallies(
   return tallies;
 }
 
-/** Adds the counts of dead letters to a queue's statistics. Without a tally, the size of its store is an upper bound. */
+/** Adds the counts of dead letters to a queue's statistics. Without a tally, its store's size is an upper bound. */
 export function withLetterCounts(
   stats: QueueStats,
   sizes: ReadonlyMap<string, number>,
