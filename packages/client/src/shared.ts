@@ -10,17 +10,6 @@ export {
 } from "./admin/attribute-losses.ts";
 export { describeChildCounts, describeFailedChildren } from "./admin/child-progress.ts";
 export { type ClusterReader, readSubscriptions } from "./admin/cluster-reader.ts";
-export {
-  amountIn,
-  countDeadLetters,
-  type DeadLetterLocation,
-  type DeadLetterTally,
-  isNamedAsDeadLetterQueue,
-  locateDeadLetters,
-  sourceOf,
-  startsWithDeadLetter,
-  tallyDeadLetters,
-} from "./admin/dead-letter-location.ts";
 export { groupByReason, type ReasonGroup } from "./admin/failure-reasons.ts";
 export { describeLeftMessages } from "./admin/left-messages.ts";
 export {

@@ -28,7 +28,7 @@ export type ClusterReader = {
   readonly codeOf: (error: unknown) => string | undefined;
 };
 
-/** How many messages a count reads by default. The cluster has no index by age. */
+/** How many messages a count reads. The cluster has no index by age. */
 const SCANNED_MESSAGES_MAX = 5_000;
 const PAGE_SIZE = RELAXED_LIMITS.peekMessages.max;
 
@@ -43,11 +43,10 @@ export interface Scan {
 export async function scanQueue(
   reader: ClusterReader,
   { queue, size }: { readonly queue: string; readonly size: number },
-  messagesMax: number = SCANNED_MESSAGES_MAX,
 ): Promise<Scan> {
   const messages: PeekedMessage[] = [];
   let after: bigint | undefined = 0n;
-  for (let asked = 0; after !== undefined && asked < messagesMax; asked += PAGE_SIZE) {
+  for (let asked = 0; after !== undefined && asked < SCANNED_MESSAGES_MAX; asked += PAGE_SIZE) {
     const page: RpcResponse<"peekMessages"> | undefined = await reader
       .peekMessages({ queue, state: "all", after, limit: PAGE_SIZE, bodyBytes: 0 })
       .catch(ignoring(reader, "ACCESS_DENIED"));

@@ -80,7 +80,7 @@ test("a redrive of a queue that cannot have dead letters moves nothing", async (
 test.each([24, 25])(
   "the name of a store with %i chosen attempts means its own dead letters",
   async (attempts) => {
-    const cluster = await startJobCluster(SHARED);
+    const cluster = await startJobCluster(NAMED);
     const { kq, client } = cluster;
     await client.setQueueAttributes("other", { attempts });
     await deadLetter(cluster, "q", ["a"]);
@@ -91,7 +91,7 @@ test.each([24, 25])(
 );
 
 test("a selection leaves out the letters that arrive after the count, and ignores a forged source", async () => {
-  const cluster = await startJobCluster(SHARED);
+  const cluster = await startJobCluster(NAMED);
   const { client } = cluster;
   const other = client.queue("other");
   await other.send({ body: "live", attributes: { DeadLetterSource: "q" } });
@@ -114,7 +114,7 @@ test("a selection leaves out the letters that arrive after the count, and ignore
 });
 
 test("a store is purged only by its explicit form, and the purge reports a letter in flight", async () => {
-  const cluster = await startJobCluster(SHARED);
+  const cluster = await startJobCluster(NAMED);
   const { client } = cluster;
   await deadLetter(cluster, "q", ["a", "b"]);
   await client.queue("other").receive({ maxMessages: 1 });
@@ -128,7 +128,7 @@ test("a store is purged only by its explicit form, and the purge reports a lette
 });
 
 test("a redrive is still listed after it has emptied a queue that nothing uses as a store any more", async () => {
-  const cluster = await startJobCluster(SHARED);
+  const cluster = await startJobCluster(NAMED);
   const { kq, client } = cluster;
   await deadLetter(cluster, "q", ["a"]);
   await client.deleteQueue("q");

@@ -5,7 +5,7 @@ import { withWelcome } from "../../test/older-transport.ts";
 import { createClient, type DeadLetterTarget } from "../index.ts";
 
 async function start() {
-  const cluster = await startJobCluster({ attempts: 1, deadLetter: { queue: "other" } });
+  const cluster = await startJobCluster({ deadLetter: { queue: "other", maximumReceives: 1 } });
   const { kq } = cluster;
   const transport = withWelcome(kq.transport, { protocolVersion: 24 });
   const older = createClient({ endpoints: kq.endpoints, transport });

@@ -63,7 +63,7 @@ function configuredRows(queues: readonly QueueRow[]): readonly Row[] {
   );
 }
 
-/** Returns the rows of the letters that no policy leads to: those of subscriptions and of earlier or deleted sources. */
+/** Returns the rows of the letters from subscriptions, and from earlier or deleted sources. */
 async function furtherRows(
   client: ClusterClient,
   store: QueueRow,
