@@ -14,7 +14,7 @@ test("message peek continues past an empty page and prints the --after value for
   // The engine returns an empty page only after scanning a very long run of messages in other states.
   t.spy.stubs.peekMessages = async (name, options) =>
     options?.after === 0
-      ? { messages: [], nextAfter: skipped.sequence, queue: name }
+      ? { messages: [], nextAfter: skipped.sequence, queue: "q" }
       : client.peekMessages(name, options);
   const { out } = await t.run("message", "peek", "q", "--state", "in-flight", "--limit", "2");
   expect(t.spy.calls).toEqual([
