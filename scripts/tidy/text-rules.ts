@@ -103,7 +103,9 @@ const bigFiles: Rule = {
     const texts = new Set(repo.files.map((file) => file.path));
     const findings: Finding[] = [];
     for (const [path, bytes] of repo.sizes) {
-      const limit = texts.has(path) ? TEXT_BYTES_MAX : BINARY_BYTES_MAX;
+      // Generated code is text too, although the other rules do not read it.
+      const isText = texts.has(path) || path.includes("/src/gen/");
+      const limit = isText ? TEXT_BYTES_MAX : BINARY_BYTES_MAX;
       if (bytes <= limit) continue;
       findings.push({ path, line: 0, message: `${bytes} bytes, ${limit} at most` });
     }

@@ -113,6 +113,17 @@ describe("repository rules", () => {
     expect(runRules(repo, RULES)).toMatchObject([{ path: "docs/migrate/a.md", line: 3 }]);
   });
 
+  test("generated code has the size limit of text, and a fixture that of a binary file", () => {
+    const { files, sizes } = repoOf({});
+    const paths = ["packages/queue/src/gen/a_pb.ts", "packages/queue/testdata/a.bin"];
+    const tooBig = (bytes: number): string[] => {
+      const all = new Map([...sizes, ...paths.map((path) => [path, bytes] as const)]);
+      return runRules({ files, sizes: all }, RULES).map(({ path }) => path);
+    };
+    expect(tooBig(100_000)).toEqual(paths.slice(1));
+    expect(tooBig(600_000)).toEqual(paths);
+  });
+
   test("text that only resembles a violation passes", () => {
     expect(
       rulesBroken({
