@@ -1,7 +1,7 @@
 /** Tests that a deletion or a redrive covers exactly the dead letters that its selection has counted. */
 import { expect, test } from "vitest";
 import { DeadLetterBench, type Selection } from "../../../test/dead-letter-bench.ts";
-import { message, numbered } from "../../../test/partition-bench.ts";
+import { bodiesOf, FIFO, message, numbered } from "../../../test/partition-bench.ts";
 
 const byId = (value = "") => ({ case: "messageId", value }) as const;
 
@@ -53,6 +53,39 @@ test.each([1, 3])(
     expect(await bench.stored("failed")).toEqual(["a2", ...UNSELECTED]);
   },
 );
+
+/** Counts two letters of alpha, whose message group also has a live message, a letter of beta and a later letter. */
+async function countInFifoStore(partitions: number) {
+  const bench = new DeadLetterBench({ nodes: partitions });
+  const deadLetter = { queue: "failed.fifo", maximumReceives: 1 };
+  await bench.create("failed.fifo", { ...FIFO, partitions });
+  for (const queue of ["alpha.fifo", "beta.fifo"])
+    await bench.create(queue, { ...FIFO, partitions, deadLetter });
+  const kill = async (queue: string, body: string): Promise<void> => {
+    await bench.send(queue, [message(body, { groupId: "g" })]);
+    await bench.failAll(queue);
+  };
+  await bench.send("failed.fifo", [message("live", { groupId: "g" })]);
+  await kill("alpha.fifo", "a1");
+  await kill("beta.fifo", "b");
+  await kill("alpha.fifo", "a2");
+  const selection = await bench.select({ queue: "alpha.fifo" });
+  await kill("alpha.fifo", "later");
+  return { bench, selection };
+}
+
+test.each([1, 3])("a redrive in %i FIFO partitions returns its letters in order", async (count) => {
+  const { bench, selection } = await countInFifoStore(count);
+  expect(await bench.redrive(selection)).toMatchObject({ status: "completed", moved: 2n });
+  expect(bodiesOf(await bench.drain("alpha.fifo"))).toEqual(["a1", "a2"]);
+  expect(bodiesOf(await bench.drain("failed.fifo"))).toEqual(["live", "b", "later"]);
+});
+
+test("a deletion in a FIFO store keeps the other messages of a group in order", async () => {
+  const { bench, selection } = await countInFifoStore(1);
+  expect(await bench.call("deleteDeadLetters", { selection })).toMatchObject({ deleted: 2 });
+  expect(bodiesOf(await bench.drain("failed.fifo"))).toEqual(["live", "b", "later"]);
+});
 
 test("a deletion is bounded, continues at its cursor, and reports what it has left", async () => {
   const bench = new DeadLetterBench({ nodes: 1 });
