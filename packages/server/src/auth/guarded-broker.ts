@@ -5,6 +5,7 @@
  * Every call on a queue is checked against its row in the operation table. A call has code here only if it is on the
  * hot path, is not about one queue, or needs further checks, for example on another queue that it affects.
  */
+import { ownerOfManagedQueue } from "@kqueuey/contract";
 import type { Broker, CallContext } from "../broker/broker.ts";
 import { SEARCH_QUEUES_MAX } from "../broker/find-api.ts";
 import { callOperation, mapControlOperations } from "../broker/operation-mapping.ts";
@@ -309,7 +310,9 @@ function startAuthorizedMove(broker: Broker, authorizer: Authorizer): Broker["st
     const { destination, selection, source = selection?.source } = options;
     let rejection = authorizeSource(authorizer, context, { queue, destination });
     if (source !== undefined) {
-      rejection ??= authorizer.authorize(context, "describeQueue", source);
+      // The name of a managed queue already reveals its owner, which every selection of its letters names.
+      if (source !== ownerOfManagedQueue(queue))
+        rejection ??= authorizer.authorize(context, "describeQueue", source);
       if (destination === undefined) rejection ??= authorizer.findDenial(context, "send", source);
     } else if (destination === undefined && selection === undefined) {
       rejection ??= await authorizeRedrive({ broker, authorizer }, context, queue);

@@ -36,7 +36,7 @@ export type ChangeOutcome = "cancelled" | "rescheduled" | "retried" | UnchangedR
  * Authorizes access to a queue that a call discovers while it runs, and throws to refuse it. The broker calls it before
  * it changes anything. The `holder` is the dead-letter queue from which the message is removed, if the caller named its
  * source. The `destination` is the queue to which a retry returns the message. It is a `subscriber` instead if the
- * message is a copy that has never been in that queue.
+ * message has not failed in that queue: it is a topic's copy, or it was sent to a managed queue.
  */
 export type QueueAccessCheck = (
   queue: string,

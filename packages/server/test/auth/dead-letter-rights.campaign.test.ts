@@ -3,7 +3,7 @@ import type { JsonObject } from "@bufbuild/protobuf";
 import { authorizationOf } from "@kqueuey/contract";
 import { expect, onTestFinished, test } from "vitest";
 import { DeadLetterBench } from "../dead-letter-bench.ts";
-import { context } from "../partition-bench.ts";
+import { context, message } from "../partition-bench.ts";
 import { pathOf } from "./api-calls.ts";
 import { startGuardedNode } from "./guarded-node.ts";
 
@@ -117,4 +117,38 @@ test("a copy returns to its subscribed queue only if the caller may send to it",
   expect(await bench.stored("own-failed")).toEqual(["copy"]);
   const sender = await withRights("manage:own*", "send:subscriber");
   expect(await sender("RetryMessage", { selection, messageId })).toEqual({ outcome: "retried" });
+});
+
+/** The managed queue of `jobs` has a job that has failed, and a message that was sent to it directly. */
+async function openManaged() {
+  const opened = await open();
+  const { bench } = opened;
+  await bench.call("createQueue", { queue: "jobs" });
+  await bench.kill("jobs", ["failed"]);
+  const [sent] = await bench.send("jobs.dead", [message("sent")]);
+  return { ...opened, messageId: sent?.messageId ?? "" };
+}
+
+test("a key with rights only on a managed queue cannot put a new message into its owner", async () => {
+  const { bench, withRights, select, messageId } = await openManaged();
+  const call = await withRights("manage:*.dead");
+  expect(await call("RetryMessage", { queue: "jobs.dead", messageId })).toMatchObject(DENIED);
+  await call("StartMoveTask", { selection: await select({ store: "jobs.dead" }) });
+  bench.awaitTransfers();
+  expect(await bench.stored("jobs")).toEqual(["failed"]);
+  const manager = await withRights("manage:jobs");
+  expect(await manager("RetryMessage", { queue: "jobs", messageId })).toEqual({
+    outcome: "retried",
+  });
+});
+
+test("a key with rights only on a managed queue can redrive it by its name", async () => {
+  const { bench, withRights } = await openManaged();
+  const call = await withRights("manage:*.dead");
+  const { selection = {} } = await call("DescribeDeadLetters", { queue: "jobs.dead" });
+  expect(await call("StartMoveTask", { selection })).toHaveProperty("taskId");
+  bench.awaitTransfers();
+  expect(await call("ListMoveTasks", { queue: "jobs.dead" })).toMatchObject({
+    tasks: [{ status: "completed", moved: "1", left: [{ reason: "not_allowed", count: "1" }] }],
+  });
 });

@@ -3,7 +3,7 @@
  * has the selection's bounds and a route for each source. An earlier task takes everything that its queue has when it
  * starts, or everything of one source, so it is started only if that is the same as the selection.
  */
-import { KQueueyError, ownerOfManagedQueue } from "@kqueuey/contract";
+import { KQueueyError } from "@kqueuey/contract";
 import {
   firstLevelWith,
   keyOfSource,
@@ -32,21 +32,24 @@ export function supportsPlans(calls: QueueCalls): boolean {
   return servedLevel(calls.engine) >= PLANS_LEVEL;
 }
 
-/** Whether a letter has never been in its owner, so that returning it needs the right to send to that queue. */
-export function isCopy(store: string, { kind }: RecordedSource): boolean {
-  return kind !== "queue" && ownerOfManagedQueue(store) === undefined;
+/**
+ * Whether a letter does not record its owner, so that returning it needs the right to send to that queue. It is the
+ * copy of a subscription, or a message that was sent or moved to a managed queue.
+ */
+export function needsSendRight({ kind }: RecordedSource): boolean {
+  return kind !== "queue";
 }
 
 /** Returns for each selected source where its letters go, or why they stay. */
 export function routesOf(
-  { store, sources }: SelectedLetters,
+  { sources }: SelectedLetters,
   destination: QueueId | undefined,
   { mayReturnTo, maySendTo }: Rights,
 ): Routes {
   return sources.map(({ source, owner }) => {
     if (destination !== undefined) return { source, to: destination };
     if (owner === "deleted") return { source, to: "source-deleted" };
-    const isAllowed = (isCopy(store.name, source) ? maySendTo : mayReturnTo)?.(owner.name) ?? true;
+    const isAllowed = (needsSendRight(source) ? maySendTo : mayReturnTo)?.(owner.name) ?? true;
     return { source, to: isAllowed ? owner.queueId : "not-allowed" };
   });
 }

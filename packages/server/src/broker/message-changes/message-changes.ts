@@ -43,7 +43,7 @@ import type { QueueCalls } from "../calls/queue-calls.ts";
 import { isFirstTryAt } from "../calls/request-ids.ts";
 import { findOwnMessage } from "../dead-letters/own-message.ts";
 import { findOwners, type Owner, recordedSourceOf } from "../dead-letters/ownership.ts";
-import { isCopy, supportsPlans } from "../dead-letters/redrive.ts";
+import { needsSendRight, supportsPlans } from "../dead-letters/redrive.ts";
 import { resolveSelection, selectedOwnerOf } from "../dead-letters/selection.ts";
 import type {
   CancelTarget,
@@ -223,7 +223,7 @@ export class MessageChanges {
     if (owner === "deleted") throw sourceGoneError();
     checkAccess?.(
       owner.name,
-      isCopy(store, recordedSourceOf(message)) ? "subscriber" : "destination",
+      needsSendRight(recordedSourceOf(message)) ? "subscriber" : "destination",
     );
     if (owner.queueId === message.sourceQueue) return {};
     if (!supportsPlans(this.#calls))
