@@ -63,7 +63,7 @@ function describeRetry({ initialMs, maxMs, factor, jitterPercent }: RetryPolicy)
   return `${exactDuration(initialMs)} to ${exactDuration(maxMs)}, factor ${factor}${jitter}`;
 }
 
-/** Returns the values that the form starts with. A queue with a named dead-letter queue has its attempts in the policy. */
+/** Returns the values that the form starts with. With a named dead-letter queue, the policy has the attempts. */
 export function editedJobsOf(attributes: QueueAttributes | undefined): JobAttributes | undefined {
   const { jobs, deadLetter } = attributes ?? {};
   if (deadLetter === undefined) return jobs;

@@ -4,7 +4,12 @@ import { ToggleGroup } from "@base-ui/react/toggle-group";
 import type { QueueStats } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
 import { usePageStaleness } from "../api/staleness.ts";
-import { formatBound, ownDeadLettersOf } from "../stats/dead-letter-counts.ts";
+import {
+  formatBound,
+  isNone,
+  ownDeadLettersOf,
+  storedDeadLettersOf,
+} from "../stats/dead-letter-counts.ts";
 import { failedPercentOf } from "../stats/failure-rate.ts";
 import { ALL_QUEUES } from "../stats/samples.ts";
 import { useSamples } from "../stats/stored-samples.ts";
@@ -82,7 +87,9 @@ export function StatsPanel(props: StatsPanelProps): ReactNode {
             {count(stats.recentExpiries)}
           </Stat>
         )}
-        {stats !== undefined && <DeadLetterStats queue={queue} stats={stats} />}
+        {stats !== undefined && queue !== ALL_QUEUES && (
+          <DeadLetterStats queue={queue} stats={stats} />
+        )}
       </dl>
       <Charts queue={queue} sinceMs={createdAtMs} />
     </section>
@@ -97,7 +104,8 @@ function DeadLetterStats({
   readonly queue: string;
   readonly stats: QueueStats;
 }): ReactNode {
-  const { deadLetterQueue, heldDeadLetters = 0 } = stats;
+  const { deadLetterQueue } = stats;
+  const stored = storedDeadLettersOf(stats);
   const link = (text: string): ReactNode => (
     <Link to={{ page: "queue", queue, tab: "dead-letters" }}>
       {text}
@@ -107,12 +115,12 @@ function DeadLetterStats({
   return (
     <>
       {deadLetterQueue !== undefined && (
-        <Stat name="Dead letters" note={heldDeadLetters > 0 && "failed in this queue"}>
+        <Stat name="Dead letters" note={!isNone(stored) && "failed in this queue"}>
           {link(formatBound(ownDeadLettersOf(stats), count))}
         </Stat>
       )}
-      {heldDeadLetters > 0 && (
-        <Stat name="Stored dead letters">{link(count(heldDeadLetters))}</Stat>
+      {!isNone(stored) && (
+        <Stat name="Stored dead letters">{link(formatBound(stored, count))}</Stat>
       )}
     </>
   );

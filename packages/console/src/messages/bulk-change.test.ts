@@ -10,7 +10,7 @@ afterEach(() => {
   vi.unstubAllGlobals();
 });
 
-/** Retries messages whose ids are the outcomes or HTTP statuses that the cluster responds with. Equal ids share a source. */
+/** Retries messages whose ids are the outcomes or HTTP statuses of their responses. Equal ids share a source. */
 async function redrive(ids: readonly string[], stopAfter = Number.POSITIVE_INFINITY) {
   let calls = 0;
   vi.stubGlobal("fetch", async (_address: string, { body }: RequestInit) => {

@@ -1,4 +1,4 @@
-/** Changes a selection of messages, with one call per message, or purges counted dead letters, and reports what happened. */
+/** Changes listed messages one by one, or purges counted dead letters, and reports what happened. */
 import { Toast } from "@base-ui/react/toast";
 import {
   type DeadLetterSelection,

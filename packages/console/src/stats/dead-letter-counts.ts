@@ -1,4 +1,4 @@
-/** Formats the counts of dead letters in a queue's statistics, so that a bound or an unknown count never looks exact. */
+/** Formats the counts of dead letters in statistics, so that a bound or an unknown count never looks exact. */
 import type { Amount } from "@kqueuey/client/shared";
 import type { QueueStats } from "@kqueuey/contract";
 
@@ -28,6 +28,11 @@ export function sumOf(amounts: readonly Amount[]): Amount {
 /** Formats an amount where there is little room, such as "12", "≤ 4.2k" or "unknown". */
 export function formatBound(amount: Amount, format: (count: number) => string): string {
   return isUnknown(amount) ? "unknown" : `${amount.isExact ? "" : "≤ "}${format(amount.count)}`;
+}
+
+/** Whether the amount is certainly 0. */
+export function isNone({ count, isExact }: Amount): boolean {
+  return count === 0 && isExact;
 }
 
 function isUnknown({ count, isExact }: Amount): boolean {

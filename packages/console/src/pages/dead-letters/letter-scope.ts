@@ -1,7 +1,7 @@
 /**
- * Decides which dead letters the Redrive and Purge buttons reach. Every action carries the selection from which the list
- * was loaded, so the cluster leaves alone a dead letter that has arrived since, or that was redriven and has failed again.
- * Only an unfiltered list that is too long to load stands for dead letters that are not listed.
+ * Decides which dead letters the Redrive and Purge buttons reach. Every action carries the selection from which the
+ * list was loaded, so the cluster leaves alone a dead letter that has arrived since, or that was redriven and has
+ * failed again. Only an unfiltered list that is too long to load stands for dead letters that are not listed.
  */
 import type { DeadLetterCount, PeekedMessage } from "@kqueuey/contract";
 import type { CountedLetters, Peek } from "../../messages/peek.ts";

@@ -1,6 +1,6 @@
 /**
- * Lists the sets of dead letters that belong on a queue's page: those that failed in the queue, and those that it stores.
- * Each set is requested in an explicit form, so the console never has to know what the name of a queue means.
+ * Lists the sets of dead letters that belong on a queue's page: those that failed in the queue, and those that it
+ * stores. The cluster decides what each set contains, so the console never has to know what the name of a queue means.
  */
 import type { DescribeDeadLettersResponse } from "@kqueuey/contract";
 import { inspectApi } from "../../api/clients.ts";

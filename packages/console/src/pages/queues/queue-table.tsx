@@ -6,7 +6,12 @@ import { FailureRate } from "../../components/failure-rate.tsx";
 import { Icon } from "../../components/icon.tsx";
 import { Link } from "../../components/link.tsx";
 import { Sparkline } from "../../components/sparkline.tsx";
-import { formatBound, ownDeadLettersOf } from "../../stats/dead-letter-counts.ts";
+import {
+  formatBound,
+  isNone,
+  ownDeadLettersOf,
+  storedDeadLettersOf,
+} from "../../stats/dead-letter-counts.ts";
 import { failedPercentOf } from "../../stats/failure-rate.ts";
 import { samplesOf } from "../../stats/samples.ts";
 import { useStore } from "../../store.ts";
@@ -176,13 +181,16 @@ function Row({
 
 /** Shows the queue's own dead letters and, below them, those that it stores. */
 function deadLettersCellOf(queue: QueueStats): ReactNode {
-  const { deadLetterQueue, heldDeadLetters = 0 } = queue;
+  const { deadLetterQueue } = queue;
+  const stored = storedDeadLettersOf(queue);
   const own = deadLetterQueue === undefined ? "" : formatBound(ownDeadLettersOf(queue), shortCount);
-  if (heldDeadLetters === 0) return own;
+  if (isNone(stored)) return own;
   return (
     <>
       {own !== "0" && own}
-      <span className="table__stored">{shortCount(heldDeadLetters)} stored</span>
+      <span className="table__stored">
+        {stored.isExact ? shortCount(stored.count) : "?"} stored
+      </span>
     </>
   );
 }
