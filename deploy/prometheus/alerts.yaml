@@ -219,7 +219,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Dead letters take {{ $value | humanizePercentage }} of a node's memory budget."
-          description: "From 80 %, their sources refuse sends. Redrive or purge them, or let them expire with `kqueuey queue set QUEUE.dead --retention 14d`."
+          description: "From 80 %, their sources refuse sends. Redrive or purge them, or let them expire with `kqueuey queue set QUEUE.dead --retention 7d`."
       - alert: KQueueyParentsStalled
         expr: group by (job, cluster, namespace, service, queue) (last_over_time(kqueuey_queue_finding{finding="stalled_parents"}[2m]))
         # A dead child raises KQueueyDeadLetters first, and its redrive also ends the parent's wait.

@@ -1,12 +1,13 @@
 /** Tests the retention of managed dead-letter queues on three nodes: with partitions, SQS, and the upgrade. */
-import { must } from "@kqueuey/base";
-import { RETENTION_OFF_MS } from "@kqueuey/queue";
+import { clusterTime, logIndex, must, wallTime } from "@kqueuey/base";
+import { EntryBuilder, RETENTION_OFF_MS } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { expect, test } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
 import { migrate } from "../../../test/old-data.ts";
 import { SqsCaller } from "../../../test/sqs/sqs-caller.ts";
 import { raiseLevel } from "../../members/feature-level.ts";
+import { NODE_CHECKS } from "../../observe/findings/node-checks.ts";
 
 const DAY_MS = 86_400_000;
 const OWNER = { retentionMs: 0, jobs: { attempts: 1 } };
@@ -61,6 +62,54 @@ test("at level 10 only a retention that is off reaches a managed queue, and leve
   await bench.finish(raiseLevel(bench.cluster.leader.engine));
   expect(await change(4, 30, 20, 30)).toEqual([14, 30, off, 7]);
 });
+
+test("letters that were spared stay through changes of partitions and attempts, while later ones expire", async () => {
+  const bench = await withSparedLetters();
+  expect([13, 15, 800].map((days) => lettersAfter(bench, days))).toEqual([8, 4, 4]);
+});
+
+test("the retention that doctor advises also expires the letters that were spared", async () => {
+  const bench = await withSparedLetters();
+  const advice = must(NODE_CHECKS["dead_letters.large"], "the check").next;
+  const days = Number(/--retention (\d+)d/.exec(advice)?.[1]);
+  await bench.set("q.dead", { retentionMs: days * DAY_MS });
+  expect([days - 1, days + 1].map((each) => lettersAfter(bench, each))).toEqual([8, 0]);
+});
+
+/** Stores four letters before `q.dead` inherits 14 days and four afterwards, in three generations of partitions. */
+async function withSparedLetters(): Promise<JobBench> {
+  const bench = new JobBench();
+  const failTwo = async (): Promise<void> => {
+    for (const body of ["a", "b"]) await bench.deadLetter("q", body);
+  };
+  await bench.create("q", OWNER);
+  await failTwo();
+  await bench.set("q.dead", { partitions: 3 });
+  await failTwo();
+  await bench.set("q", { retentionMs: 4 * DAY_MS });
+  await failTwo();
+  await bench.set("q", { jobs: { attempts: 0 } });
+  await bench.set("q.dead", { partitions: 2 });
+  await bench.set("q", { jobs: { attempts: 1 } });
+  bench.failOver("q.dead");
+  await failTwo();
+  return bench;
+}
+
+/**
+ * Counts the letters of `q.dead` on a later day of the cluster. Weeks of heartbeats would take too long, so this applies
+ * an entry directly to the leaders' state machines. The cluster must not run again afterwards.
+ */
+function lettersAfter(bench: JobBench, days: number): number {
+  const stamp = { clusterTimeMs: clusterTime(days * DAY_MS), wallTimeMs: wallTime(0) };
+  let letters = 0;
+  for (const { group, queueId } of bench.partitionsOf("q.dead")) {
+    const { machine } = must(bench.cluster.leaderOf(group).engine.replica(group), "a replica");
+    machine.apply(logIndex(machine.appliedIndex + 1), new EntryBuilder().finish(stamp), undefined);
+    letters += machine.available(queueId);
+  }
+  return letters;
+}
 
 async function daysOf(bench: JobBench, name: string): Promise<number> {
   return (await bench.describe(name)).attributes.retentionMs / DAY_MS;

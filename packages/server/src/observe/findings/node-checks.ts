@@ -142,7 +142,8 @@ export const NODE_CHECKS: Readonly<Record<string, Check>> = {
     severity: "warning",
     threshold: 0.25,
     summary: "has dead letters that take a large part of its memory budget",
-    next: "from 80 %, their sources refuse sends: redrive or purge them (kqueuey dlq list), or let them expire: kqueuey queue set QUEUE.dead --retention 14d",
+    // The period is one that no managed queue inherits, because setting the inherited period spares the older letters.
+    next: "from 80 %, their sources refuse sends: redrive or purge them (kqueuey dlq list), or let them expire: kqueuey queue set QUEUE.dead --retention 7d",
     judge: ({ memory: { deadLetters, stateLimit } }, threshold) => ({
       isFound: deadLetters > threshold * stateLimit,
       what: `uses ${Math.round((100 * deadLetters) / stateLimit)} % of its memory budget for dead letters`,
