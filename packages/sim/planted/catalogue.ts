@@ -4,6 +4,7 @@ import type { PlantedBug } from "./bug.ts";
 import { BUFFER_BUGS } from "./catalogue/buffers.ts";
 import { CONSENSUS_BUGS } from "./catalogue/consensus.ts";
 import { DATA_GROUP_BUGS } from "./catalogue/data-groups.ts";
+import { DEAD_LETTER_BUGS } from "./catalogue/dead-letters.ts";
 import { DISK_FAULT_BUGS } from "./catalogue/disk-faults.ts";
 import { ENGINE_INVARIANT_BUGS } from "./catalogue/engine-invariants.ts";
 import { ERASURE_BUGS } from "./catalogue/erasure.ts";
@@ -37,6 +38,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...REPLICA_BUGS,
   ...QUEUE_BUGS,
   ...MOVE_BUGS,
+  ...DEAD_LETTER_BUGS,
   ...FIFO_BUGS,
   ...FAIR_BUGS,
   ...RARE_BUGS,

@@ -18,6 +18,7 @@ import { type ReportCommand, readReportCommand } from "./jobs/fan-in-commands.ts
 import { type JobCommand, readJobCommand } from "./jobs/job-commands.ts";
 import { readScheduleCommand, type ScheduleCommand } from "./jobs/schedule-commands.ts";
 import { readFlags } from "./lease-flags.ts";
+import { type RedrivePlan, readRedrivePlan } from "./redrive-plan.ts";
 import { readStoredBatch } from "./stored-batch.ts";
 import { readTopicCommand, type TopicFields } from "./topics/topic-commands.ts";
 
@@ -84,6 +85,7 @@ export type MoveCommand = Common & { readonly taskId: string } & (
         readonly perSecond: number;
         /** The number of partitions that share the rate, or 1. */
         readonly shares: number;
+        readonly plan?: RedrivePlan | undefined;
       }
     | { readonly kind: "cancelMove" }
   );
@@ -353,7 +355,8 @@ function readMove(kind: number, common: Common, reader: ByteReader): MoveCommand
   const destination = reader.u48();
   const perSecond = reader.u32();
   const shares = reader.remaining > 0 ? reader.u16() : 1;
-  return { requestKey, queueId, kind: "startMove", taskId, destination, perSecond, shares };
+  const plan = readRedrivePlan(reader);
+  return { requestKey, queueId, kind: "startMove", taskId, destination, perSecond, shares, plan };
 }
 
 const PLAIN: ReadonlyMap<number, PlainKind> = new Map([

@@ -5,8 +5,9 @@
 
 import type { MoveCommand } from "./entry-reader.ts";
 import { collides } from "./jobs/unique-rules.ts";
-import type { Departure, Message, Moment, Queue, Task, TaskStatus } from "./model.ts";
+import type { Budget, Departure, Message, Moment, Queue, Task, TaskStatus } from "./model.ts";
 import { type AuditedOutcome, rejected } from "./outcome.ts";
+import { Redrive } from "./redrive.ts";
 import { isSameKind, type Rules } from "./rules.ts";
 
 const RUNNING_MAX = 100;
@@ -28,6 +29,15 @@ export function nextStepOf(task: Task): number {
   if (task.credit >= 1_000) return task.steppedAt;
   const waitMs = Math.ceil(((1_000 - task.credit) * task.shares) / task.rate);
   return task.steppedAt + Math.max(STEP_MS, waitMs);
+}
+
+/** Returns what a completed task with a plan has left, by reason and apart from the slot conflicts. No count is 0. */
+export function leftBy({ status, redrive, skipped }: Task): ReadonlyMap<string, number> {
+  const left = new Map(status === "completed" ? redrive?.remaining : undefined);
+  const busy = (left.get("busy") ?? 0) - skipped;
+  if (busy > 0) left.set("busy", busy);
+  else left.delete("busy");
+  return left;
 }
 
 /** Returns the credit that the task earns in `ms`. */
@@ -60,14 +70,15 @@ export class MoveTasks {
     if (same !== undefined) return { kind: "task", moved: same.moved };
     if (tasks.some(isRunning)) return rejected("task-running");
     if (this.#running().length >= RUNNING_MAX) return rejected("limit-reached");
+    const redrive = command.plan && new Redrive(source, command.plan);
     const task: Task = {
       id: command.taskId,
       source,
       destination: command.destination,
       rate: command.perSecond === 0 ? DEFAULT_RATE : command.perSecond,
       shares: command.shares,
-      horizon: source.nextSequence,
-      toMove: source.counters.available,
+      horizon: redrive?.horizon ?? source.nextSequence,
+      toMove: redrive?.countPlanned() ?? source.counters.available,
       startedAt: at.now,
       moved: 0,
       status: "running",
@@ -77,7 +88,9 @@ export class MoveTasks {
       awaited: 0,
       resumesAt: 0,
       returned: new Set(),
+      skipped: 0,
       late: [],
+      redrive,
     };
     this.all.push(task);
     this.tasks.set(source, [...tasks, task].slice(-REMEMBERED_MAX));
@@ -90,6 +103,18 @@ export class MoveTasks {
     task.status = status;
     this.touched.add(task);
     this.#returnWaiting(task.source, at);
+  }
+
+  /** Acts on a destination in another Raft group that has turned out not to exist. */
+  loseDestination(task: Task, destination: number, at: Moment): void {
+    if (task.status !== "running" || giveUp(task, destination)) return;
+    this.end(task, "failed queue-gone", at);
+  }
+
+  /** Takes back the waiting messages of the queue's running task, if that has given up the destination. */
+  returnIfGivenUp(source: Queue, destination: number, at: Moment): void {
+    const task = this.tasks.get(source)?.find(isRunning);
+    if (task?.redrive?.refused.has(destination) === true) this.#returnWaiting(source, at);
   }
 
   /** Lets the queue's running task continue, if it waits for this destination. */
@@ -116,8 +141,10 @@ export class MoveTasks {
   takeBack(departure: Departure, at: Moment): void {
     const { message, task, hasCollided } = departure;
     this.#rules.returnFromOutbox(departure, at);
+    const running = this.tasks.get(message.queue)?.find(isRunning);
+    if (running?.redrive) running.redrive.next = Math.min(running.redrive.next, message.sequence);
     if (task === undefined) return;
-    this.tasks.get(message.queue)?.find(isRunning)?.returned.add(message);
+    running?.returned.add(message);
     if (hasCollided) skip(task, message);
   }
 
@@ -159,39 +186,55 @@ export class MoveTasks {
 
   /** Moves at most `steps` messages, and returns how many steps are left. */
   #step(task: Task, steps: number, at: Moment): number {
-    for (let left = steps; ; left--) {
-      const message = this.#nextMessage(task);
-      const isComplete = message === undefined || message.sequence >= task.horizon;
-      if (!isComplete && (left === 0 || task.credit < 1_000)) return left;
-      if (!isComplete && this.#mustWait(task, message)) {
-        task.credit = 999;
-        return left;
+    for (const budget = { steps }; ; budget.steps--) {
+      const message = this.#nextMessage(task, budget);
+      if (message === undefined || message.sequence >= task.horizon) {
+        const mayCount = this.#inTransit(task.source).length === 0;
+        if (mayCount && task.redrive?.countRemaining(budget) === false) return 0;
+        this.#endOnceArrived(task, "completed", at);
+        return budget.steps;
       }
-      const status = isComplete ? "completed" : this.#move(task, message, at);
-      if (task.awaited !== 0) return left;
-      if (status === "running") continue;
-      // The task waits for another step while some of its queue's moves are in transit.
-      if (this.#inTransit(task.source).length > 0) task.credit = Math.min(task.credit, 999);
-      else this.end(task, status, at);
-      return left;
+      if (budget.steps === 0 || task.credit < 1_000) return budget.steps;
+      if (message.state !== "ready" || this.#mustWait(task, message)) {
+        task.credit = 999;
+        return budget.steps;
+      }
+      const status = this.#move(task, message, at);
+      if (status !== "running") this.#endOnceArrived(task, status, at);
+      if (task.awaited !== 0 || status !== "running") return budget.steps;
     }
   }
 
-  #nextMessage({ source, resumesAt, returned }: Task): Message | undefined {
+  /** The task waits for another step while some of its queue's moves are in transit. */
+  #endOnceArrived(task: Task, status: TaskStatus, at: Moment): void {
+    if (this.#inTransit(task.source).length > 0) task.credit = Math.min(task.credit, 999);
+    else this.end(task, status, at);
+  }
+
+  #nextMessage(
+    { source, resumesAt, returned, redrive }: Task,
+    budget: Budget,
+  ): Message | undefined {
     for (const message of [...returned].sort((a, b) => a.sequence - b.sequence)) {
-      if (message.state === "ready") break;
-      returned.delete(message);
+      if (message.state !== "ready" || redrive?.destinationOf(message) === 0)
+        returned.delete(message);
+      else if (message.sequence < resumesAt) return message;
+      else break;
+    }
+    if (redrive !== undefined) {
+      redrive.next = Math.max(redrive.next, resumesAt);
+      return redrive.findNext(budget);
     }
     if (resumesAt === 0) return this.#rules.oldestReady(source);
     return [...source.live.values()].find(
-      (each) => each.state === "ready" && (each.sequence >= resumesAt || returned.has(each)),
+      (each) => each.state === "ready" && each.sequence >= resumesAt,
     );
   }
 
   /** Whether the task has filled the outbox, or the message's destination is in this group and full. */
-  #mustWait({ source, destination }: Task, message: Message): boolean {
-    if (source.offered.size >= OFFERED_MAX) return true;
-    const here = this.#rules.queues.get(destination === 0 ? message.source : destination);
+  #mustWait(task: Task, message: Message): boolean {
+    if (task.source.offered.size >= OFFERED_MAX) return true;
+    const here = this.#rules.queues.get(destinationOf(task, message));
     if (here === undefined) return false;
     const lacksMemory = here.jobs.isCapped && here.live.size > 0;
     return (lacksMemory && this.#rules.movesWaitForMemory) || this.#rules.roomIn(here) <= 0;
@@ -199,7 +242,7 @@ export class MoveTasks {
 
   /** Moves or skips the message, puts it in the outbox or asks for room. Otherwise returns the task's final status. */
   #move(task: Task, message: Message, at: Moment): TaskStatus {
-    const to = task.destination === 0 ? message.source : task.destination;
+    const to = destinationOf(task, message);
     if (to === 0) return "failed no-source";
     const here = this.#rules.queues.get(to);
     const target = here?.isSealed === true ? undefined : here;
@@ -211,7 +254,7 @@ export class MoveTasks {
     } else if (target !== undefined && isSameKind(target, task.source)) {
       this.#rules.moveTo(message, target, at);
       task.moved += 1;
-    } else {
+    } else if (!giveUp(task, to)) {
       return "failed queue-gone";
     }
     task.credit -= 1_000;
@@ -232,7 +275,19 @@ export class MoveTasks {
   }
 }
 
+function destinationOf({ redrive, destination }: Task, message: Message): number {
+  return redrive?.destinationOf(message) ?? (destination === 0 ? message.source : destination);
+}
+
+/** Makes a task leave the messages of one destination. Returns false if it has no plan, or only that destination. */
+function giveUp({ redrive, destination: chosen }: Task, destination: number): boolean {
+  if (redrive === undefined || chosen !== 0) return false;
+  redrive.refused.add(destination);
+  return true;
+}
+
 function skip(task: Task, message: Message): void {
+  task.skipped += 1;
   task.resumesAt = Math.max(task.resumesAt, message.sequence + 1);
   task.returned.delete(message);
 }

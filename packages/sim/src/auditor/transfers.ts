@@ -183,6 +183,8 @@ export class Transfers {
       refused.flatMap((each) => (isCopy(each) ? [] : each.message.queue)),
     ))
       this.#moves.waitForRoom(source, at);
+    for (const each of shipment.departures)
+      if (!isCopy(each)) this.#moves.returnIfGivenUp(each.message.queue, each.target, at);
   }
 
   #settle(departure: Departure, result: number, at: Moment): void {
@@ -211,9 +213,8 @@ export class Transfers {
     }
     this.#moves.takeBack(departure, at);
     if (purpose === "dead-letter") message.queue.goneTarget = target;
-    else if (result === NO_QUEUE && task?.status === "running") {
-      this.#moves.end(task, "failed queue-gone", at);
-    }
+    else if (result === NO_QUEUE && task !== undefined)
+      this.#moves.loseDestination(task, target, at);
   }
 }
 

@@ -1,14 +1,14 @@
 /**
  * Checks move (redrive) tasks. A task moves the messages that were present when it started, oldest first and each once,
- * no faster than its rate and without long pauses. After every log entry, the task's state on every replica must match
- * the auditor's reference model.
+ * no faster than its rate and without long pauses. A task with a plan passes over the messages that it cannot return,
+ * and reports them. After every log entry, the task's state on every replica must match the auditor's reference model.
  */
 import { type NodeId, toHex } from "@kqueuey/base";
 import { type QueueMachine, queueId } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";
 import type { Auditor, TaskAfter } from "../auditor/auditor.ts";
 import type { Task } from "../auditor/model.ts";
-import { LATE_MS, nextStepOf } from "../auditor/move-tasks.ts";
+import { LATE_MS, leftBy, nextStepOf } from "../auditor/move-tasks.ts";
 import { type Checker, type RunEnd, tooLate, unfinished, type Violation } from "./checker.ts";
 import { oneLeaderBetween } from "./one-leader-between.ts";
 import { ViolationList } from "./violation-list.ts";
@@ -39,7 +39,7 @@ export class AuditedMoves implements Checker {
       if (replica.machine.appliedIndex !== this.#auditor.index) continue;
       for (const [source, tasks] of this.#auditor.moves.tasks) {
         for (const task of tasks) {
-          this.#compare(id, replica.machine, { ...task, source: source.id });
+          this.#compare(id, replica.machine, { ...task, source: source.id, left: leftBy(task) });
         }
         const kept = replica.machine.moveTasks(queueId(source.id))?.length;
         if (kept === tasks.length) continue;
@@ -56,11 +56,13 @@ export class AuditedMoves implements Checker {
     const task = tasks.find(({ taskId }) => toHex(taskId) === expected.id);
     const status = task?.failure === "none" ? task.status : `${task?.status} ${task?.failure}`;
     const { moved, toMove } = expected;
-    if (status === expected.status && task?.moved === moved && task.toMove === toMove) return;
+    const [left, wanted] = [Object.entries(task?.left ?? {}), [...expected.left]].map(describeLeft);
+    const isSame = status === expected.status && task?.moved === moved && task.toMove === toMove;
+    if (isSame && left === wanted) return;
     this.#violations.report(
       `at index ${machine.appliedIndex} node ${node} reports a task of queue ${expected.source} as ` +
-        `${status}, moved ${task?.moved} of ${task?.toMove}; expected ${expected.status}, ${moved} of ` +
-        `${toMove}`,
+        `${status}, moved ${task?.moved} of ${task?.toMove}, left [${left}]; expected ` +
+        `${expected.status}, ${moved} of ${toMove}, left [${wanted}]`,
     );
   }
 
@@ -77,4 +79,9 @@ export class AuditedMoves implements Checker {
       unfinished(`a move task of ${task.source.name} has been due since ${nextStepOf(task)}`),
     );
   }
+}
+
+function describeLeft(counts: readonly (readonly [reason: string, count: number])[]): string {
+  const parts = counts.flatMap(([reason, count]) => (count > 0 ? `${reason}: ${count}` : []));
+  return parts.sort().join(", ");
 }

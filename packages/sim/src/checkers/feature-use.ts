@@ -6,6 +6,7 @@ import type { GroupId } from "@kqueuey/base";
 import type { Auditor } from "../auditor/auditor.ts";
 import type { SendOptions } from "../auditor/jobs/job-commands.ts";
 import type { Grant, Message } from "../auditor/model.ts";
+import { leftBy } from "../auditor/move-tasks.ts";
 import { isBatchKey } from "../auditor/request-table.ts";
 import { isRow } from "../auditor/stored-batch.ts";
 import { JOB_QUEUE_PREFIX } from "../workload/jobs/job-plan.ts";
@@ -25,6 +26,10 @@ const FEATURES: Readonly<Record<string, Evidence>> = {
   "letters below a retention mark": ({ allQueues }) =>
     [...allQueues.values()].some(({ hasSparedMessages }) => hasSparedMessages),
   "move tasks": ({ moves }) => moves.all.some(({ moved }) => moved > 0),
+  "redrives that leave live messages": hasLeft("not-dead-letter"),
+  "redrives that leave letters of deleted sources": hasLeft("source-deleted"),
+  "redrives whose destination is deleted": hasLeft("refused"),
+  "redrives that leave letters in flight": hasLeft("busy"),
   schedules: ({ schedules }) => schedules.runs.length > 0,
   "stored batches": hasMessage(({ entry, offset }, auditor) =>
     isRow(auditor.at(entry)?.entry.data ?? new Uint8Array(0), offset),
@@ -65,6 +70,10 @@ export function featuresUsed(audits: ReadonlyMap<GroupId, GroupAudit>): string[]
 
 function hasMessage(test: (message: Message, auditor: Auditor) => boolean): Evidence {
   return (auditor) => auditor.rules.messages.some((message) => test(message, auditor));
+}
+
+function hasLeft(reason: string): Evidence {
+  return ({ moves }) => moves.all.some((task) => leftBy(task).has(reason));
 }
 
 function hasGrant(test: (grant: Grant) => boolean): Evidence {

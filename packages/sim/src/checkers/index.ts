@@ -40,6 +40,7 @@ import { ReceiveAttempts } from "./receive-attempts.ts";
 import { Responses } from "./responses.ts";
 import { RestoredBackup } from "./restored-backup.ts";
 import { SafeRestart } from "./safe-restart.ts";
+import { SourceCounts } from "./source-counts.ts";
 import { StateEquality } from "./state-equality.ts";
 import { StatusSampler } from "./status-sampler.ts";
 
@@ -61,6 +62,7 @@ export function checkersOfGroup(auditor: Auditor, options: CheckerOptions): Chec
     new ClusterTime(options.keepsTime, options.leaderTime),
     new StateEquality(),
     new Counters(auditor),
+    new SourceCounts(auditor),
     new StatusSampler(new Probation(), auditor),
     new StatusSampler(new Membership(), auditor),
     new Responses(auditor),

@@ -57,6 +57,9 @@ export function planOfSeed(seed: number, choices: KindChoices = {}, fixedMs?: nu
   if (!kind.migration && !kind.shortage) plan = withAge(plan);
   plan = withErasure(plan);
   if (stream(seed, "claims").chance(1, 2)) plan = withClaims(plan);
+  // The further client would add too much to the kinds that are already expensive.
+  const isCheap = !(kind.jobs || kind.topics || kind.migration || kind.shortage);
+  if (stream(seed, "redrives").chance(2, 3)) plan = withRedrives(plan, isCheap);
   // The seed's parity already decides the kind, and every kind needs both sleeping and waking nodes.
   return { ...withScrub(withPooling(plan)), sleeps: stream(seed, "sleeps").chance(1, 2) };
 }
@@ -68,6 +71,16 @@ export function withClaims(plan: Plan): Plan {
     ...plan,
     workload: { ...workload, hasClaims: true },
     ...(jobs && { jobs: { ...jobs, hasClaims: true } }),
+  };
+}
+
+/** Gives most redrives a plan, and may add the client that prepares messages which a redrive must leave. */
+export function withRedrives(plan: Plan, hasRedriver: boolean): Plan {
+  const { workload, jobs } = plan;
+  return {
+    ...plan,
+    workload: { ...workload, hasRedrives: true, hasRedriver },
+    ...(jobs && { jobs: { ...jobs, hasRedrives: true } }),
   };
 }
 

@@ -14,6 +14,7 @@ import {
   encodeReserveQueue,
   encodeSetQueue,
   encodeStartMove,
+  type RedrivePlan,
 } from "@kqueuey/queue";
 import { GROUP } from "../cluster/cluster.ts";
 import type { Operation } from "../history/event.ts";
@@ -119,16 +120,18 @@ export function startMoveRequest(
     readonly perSecond: number | undefined;
     /** The number of partitions that share the rate, if there are several. */
     readonly shares?: number | undefined;
+    readonly plan?: RedrivePlan | undefined;
   },
   id: NamedRequestId,
 ): Request {
-  const { taskId, destination, perSecond, shares } = options;
+  const { taskId, destination, perSecond, shares, plan } = options;
   const fields = {
     requestId: requestIdAt(queue, id),
     queueId: queue.id,
     taskId,
     perSecond,
     shares,
+    plan,
   };
   return {
     operation: {

@@ -7,6 +7,12 @@ import { cancelMoveRequest, findRequest, startMoveRequest } from "./admin-reques
 import type { KnownQueue, Request } from "./commands.ts";
 import { partitionOf } from "./commands.ts";
 import type { Client, WorkloadContext } from "./context.ts";
+import { drawRedrivePlan } from "./redrive-plans.ts";
+
+interface TaskChoices {
+  readonly destination?: KnownQueue | undefined;
+  readonly taskId?: Uint8Array;
+}
 
 /** Rates in messages per second. 0 means that no rate is specified. */
 const RATES = [0, 2, 20, 200, 500];
@@ -36,18 +42,35 @@ export class Mover {
       return;
     }
     const queue = this.#pickSource();
-    const taskId = Uint8Array.from({ length: TASK_ID_BYTES }, () => random.between(0, 255));
-    this.#started = { queue, taskId };
+    const taskId = this.#drawTaskId();
     const isFifo = queue.fifo !== undefined;
     const all = [...context.queues, ...context.temporary];
     const sameKind = all.filter(({ fifo }) => (fifo !== undefined) === isFifo);
     const destination = random.chance(1, 2) ? undefined : random.pick(sameKind);
+    this.start(queue, done, { destination, taskId });
+  }
+
+  /** Starts a task at a random rate. Without a destination, its messages return to their sources. */
+  start(
+    queue: KnownQueue,
+    done: () => void,
+    { destination, taskId = this.#drawTaskId() }: TaskChoices = {},
+  ): void {
+    const { random, ids } = this.#client;
+    this.#started = { queue, taskId };
     const rate = random.pick(RATES);
     const options = { taskId, destination, perSecond: rate === 0 ? undefined : rate };
     const id = ids.next();
-    const start = (holder: KnownQueue, count: number): Request =>
-      startMoveRequest(holder, { shares: count > 1 ? count : undefined, ...options }, id);
+    const start = (holder: KnownQueue, count: number): Request => {
+      const plan = drawRedrivePlan(this.#context, random, holder, destination);
+      const shares = count > 1 ? count : undefined;
+      return startMoveRequest(holder, { plan, shares, ...options }, id);
+    };
     this.#callEach(queue, start, done);
+  }
+
+  #drawTaskId(): Uint8Array {
+    return Uint8Array.from({ length: TASK_ID_BYTES }, () => this.#client.random.between(0, 255));
   }
 
   /** Makes a call to the queue, or to its `count` partitions one after the other, as the broker of a real node does. */

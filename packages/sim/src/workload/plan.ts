@@ -137,6 +137,10 @@ export interface WorkloadPlan {
   readonly rates: WorkloadRates;
   /** The number of clients that start and cancel move tasks. */
   readonly movers: number;
+  /** If true, most move tasks have a plan. */
+  readonly hasRedrives?: boolean;
+  /** If true, a further client redrives dead-letter queues with live messages and letters of deleted sources. */
+  readonly hasRedriver?: boolean;
   /** The probability, out of 10,000, that a dead-letter queue is a managed one. The default is 0. */
   readonly managedQueues?: number;
   /** The longest pause between two changes of an owner's retention period. If absent, no client changes one. */

@@ -36,15 +36,22 @@ export class Sender {
     const context = this.#context;
     if (!context.isSending) return;
     context.busy += 1;
-    const queue = this.#pickQueue();
+    this.send(this.#pickQueue(), () => {
+      context.busy -= 1;
+      context.later(this.#client.random.between(0, context.plan.pauseMs), () => this.run());
+    });
+  }
+
+  /** Sends one batch. */
+  send(queue: KnownQueue, sent: () => void): void {
+    const context = this.#context;
     const count = this.#client.random.between(1, context.plan.sendMax);
     const { request, repetition } = this.#sendFor(queue, count);
     const done = ({ response }: CallResult): void => {
-      context.busy -= 1;
       if (response.kind === "sent") this.acknowledged += count;
       else if (response.kind === "rejected" && response.reason === "STORAGE_FULL")
         this.rejected += count;
-      context.later(this.#client.random.between(0, context.plan.pauseMs), () => this.run());
+      sent();
     };
     context.submit(this.#client, request, done, repetition);
   }

@@ -17,6 +17,7 @@ import { Pauser } from "./pauser.ts";
 import type { WorkloadPlan } from "./plan.ts";
 import { createPlannedQueues } from "./planned-queues.ts";
 import { Reader } from "./reader.ts";
+import { Redriver } from "./redriver.ts";
 import { RequestIds } from "./request-ids.ts";
 import { startRetentionChanger } from "./retention-changer.ts";
 import { Sender } from "./sender.ts";
@@ -80,6 +81,10 @@ export class Workload {
     if (queuePauseMs !== undefined) new Pauser(context, this.#newClient(), queuePauseMs).run();
     if (partitions !== undefined) new Partitioner(context, this.#newClient(), partitions).run();
     startRetentionChanger(context, () => this.#newClient());
+    if (context.plan.hasRedriver !== true) return;
+    const redriver = new Redriver(context, this.#newClient());
+    this.#senders.push(redriver.sender);
+    redriver.run();
   }
 
   #startSendersAndWorkers(): void {

@@ -66,6 +66,8 @@ export interface ShippedCopy extends AuditedRecord {
   readonly failure: string;
   /** The queue to which a dead letter belongs, or 0. */
   readonly source: number;
+  /** The subscription that the copy records. A raw copy records it only if it is a dead letter. */
+  readonly copy: { readonly subscription: number; readonly isRaw: boolean } | undefined;
 }
 
 /** The fields of a decoded command of either kind. */
@@ -78,6 +80,7 @@ const HAS_DEAD_LETTER_QUEUE = 2;
 const IS_KEPT = 4;
 const HAS_GROUP = 2;
 const IS_DEAD_LETTER = 0x8000;
+const IS_RAW_DEAD_LETTER = 0x4000;
 const DISTANCE_END = 0x4000;
 
 /** Whether a name in the catalogue is that of a topic. */
@@ -147,11 +150,11 @@ export function readCopies(reader: ByteReader, readBody: () => AuditedRecord): S
   const rows = Array.from({ length: reader.u16() }, () => {
     const position = reader.u16();
     const message = must(messages[reader.u16()], "a message for each copy");
-    const [target, word] = [reader.u48(), reader.u16()];
-    // No rule of the target depends on the subscription.
-    reader.skip(6);
+    const [target, word, subscription] = [reader.u48(), reader.u16(), reader.u48()];
+    const isRaw = (word & IS_RAW_DEAD_LETTER) !== 0;
+    const copy = subscription === 0 ? undefined : { subscription, isRaw };
     const sequence = message.sequence + (word % DISTANCE_END);
-    return { ...message, position, sequence, target, isDeadLetter: word >= IS_DEAD_LETTER };
+    return { ...message, position, sequence, target, copy, isDeadLetter: word >= IS_DEAD_LETTER };
   });
   const failures = Array.from({ length: reader.remaining === 0 ? 0 : reader.u16() }, () => ({
     from: reader.u16(),

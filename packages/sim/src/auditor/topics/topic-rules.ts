@@ -137,7 +137,11 @@ export class TopicRules {
     if (queue !== undefined && result === "stored")
       this.#store.store(queue, { ...options, id, body, bytes, offset, group, source }, at);
     const message = this.#rules.messages[position];
-    if (message !== undefined) storeFailure(message, failure);
+    if (message !== undefined) {
+      storeFailure(message, failure);
+      message.copy = copy.copy;
+      message.queue.hasSources ||= copy.copy !== undefined;
+    }
     this.offers.push({ id, index: at.index, result, isDeadLetter, failure, options, message });
   }
 

@@ -12,6 +12,7 @@ import {
 } from "../admin-requests.ts";
 import { destinationOf, type KnownQueue, type Request } from "../commands.ts";
 import type { Client, WorkloadContext } from "../context.ts";
+import { drawRedrivePlan } from "../redrive-plans.ts";
 import { drawSettings } from "./draw-jobs.ts";
 import { DELAYS_MS, SLOTS } from "./job-maker.ts";
 import { attributesOf, changeRequest, jobRequest } from "./job-requests.ts";
@@ -90,11 +91,9 @@ export class JobOperator {
     if (source === undefined || queue.fifo !== undefined) return undefined;
     const taskId = Uint8Array.from({ length: TASK_ID_BYTES }, () => random.between(0, 255));
     this.#started = { source, taskId };
-    return startMoveRequest(
-      source,
-      { taskId, destination: undefined, perSecond: undefined },
-      ids.next(),
-    );
+    const plan = drawRedrivePlan(this.#context, random, source);
+    const options = { taskId, destination: undefined, perSecond: undefined, plan };
+    return startMoveRequest(source, options, ids.next());
   }
 
   /** Removes the messages of the previous read, which workers and senders have had time to change. */
