@@ -1,6 +1,7 @@
 /** The bugs that are planted to test the checks of stack runs. Every check has at least one. */
 import type { Bug, Patch } from "../../sim/planted/bug.ts";
 import { type Check, PROMISES } from "../src/checks/findings.ts";
+import { PLAIN_LETTERS } from "../src/dead-letters/letter-plan.ts";
 import type { Acknowledgement } from "../src/fan-in/fan-in-plan.ts";
 import { type IncidentPlan, PLAIN_INCIDENT } from "../src/incidents/incident-plan.ts";
 import type { StackPlan } from "../src/run/stack-plan.ts";
@@ -19,6 +20,7 @@ export interface StackBug extends Bug {
             | "flood"
             | "unique"
             | "fanIn"
+            | "letters"
             | "importPartitions"
             | "incident"
             | "cacheCap"
@@ -35,6 +37,10 @@ const SPLITS: StackBug["tuning"] = {
 const UNIQUE_JOBS: StackBug["tuning"] = { senders: [], unique: { partitions: [1] } };
 
 const LOW_CAPS: StackBug["tuning"] = { senders: [], cacheCap: 2 };
+
+const LETTERS: StackBug["tuning"] = { senders: [], letters: PLAIN_LETTERS };
+
+const SECURED_LETTERS: StackBug["tuning"] = { ...LETTERS, secured: true };
 
 /** All bugs. */
 export const STACK_BUGS: readonly StackBug[] = [
@@ -433,6 +439,42 @@ export const STACK_BUGS: readonly StackBug[] = [
     replace:
       "const { messageId, duplicate } = await this.#deps.queue(queue).send(message, options); if (duplicate) return { messageId };",
     tuning: fanIn("return"),
+  }),
+  bug("selection-lists-letters-beyond-its-bounds", "selected-letters", {
+    file: "server/src/broker/dead-letters/selection.ts",
+    find: "const before = bounds.get(queueId) ?? 0;",
+    replace: "const before = 2 ** 47;",
+    tuning: LETTERS,
+  }),
+  bug("redrive-takes-letters-beyond-its-bounds", "selected-letters", {
+    file: "server/src/broker/dead-letters/redrive.ts",
+    find: "before: bounds.get(holder.queueId) ?? 0,",
+    replace: "before: 2 ** 47,",
+    tuning: LETTERS,
+  }),
+  bug("delivered-copy-counts-as-a-dead-letter", "letter-counts", {
+    file: "server/src/broker/dead-letters/ownership.ts",
+    find: 'kind === "enveloped-copy" && !isInSeparateStore',
+    replace: "false",
+    tuning: LETTERS,
+  }),
+  bug("redrive-hides-the-letters-of-deleted-sources", "complete-redrives", {
+    file: "server/src/broker/dead-letters/redrive.ts",
+    find: 'left?.["source-deleted"] ?? 0',
+    replace: "0",
+    tuning: LETTERS,
+  }),
+  bug("resolved-store-is-not-authorized", "letter-rights", {
+    file: "server/src/broker/dead-letters/description.ts",
+    find: "access?.checkStore(store);",
+    replace: "void store;",
+    tuning: SECURED_LETTERS,
+  }),
+  bug("destination-of-a-copy-is-not-authorized", "letter-rights", {
+    file: "server/src/broker/dead-letters/redrive.ts",
+    find: "? maySendTo : mayReturnTo",
+    replace: "? mayReturnTo : mayReturnTo",
+    tuning: SECURED_LETTERS,
   }),
 ];
 

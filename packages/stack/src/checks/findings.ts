@@ -39,6 +39,11 @@ export const PROMISES = {
   "rate-limit": "handlers start no faster than the rate limit allows",
   "topic-copies": "a publish reaches every matching subscription once, or none if it failed",
   "side-effects": "no removal takes the attempts or the waiting copies of another queue with it",
+  "letter-counts":
+    "the counts of dead letters are exact, whatever attributes and failure texts say",
+  "selected-letters": "an action changes exactly the dead letters that its selection has counted",
+  "complete-redrives": "a redrive returns every dead letter that it can, and reports the others",
+  "letter-rights": "a call for dead letters needs the rights on their store and their destination",
   schedules: "each run of a schedule sends at most one message",
   "access-keys": "a call succeeds only if its access key is valid and has the right",
   "valid-calls": "a valid call succeeds or fails with a transient error",

@@ -3,6 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Simulator } from "@kqueuey/sim/campaign";
 import { PLAIN_CLUSTER, simplerClusters } from "../cluster/cluster-plan.ts";
 import { CAP_FEATURES } from "../cluster/low-caps.ts";
+import { LETTER_FEATURES, simplerLetters } from "../dead-letters/letter-plan.ts";
 import { FAN_IN_FEATURES, simplerFanIns } from "../fan-in/fan-in-plan.ts";
 import { INCIDENTS, PLAIN_INCIDENT } from "../incidents/incident-plan.ts";
 import { FEATURES, PLAIN_WORKLOAD, type WorkloadPlan } from "../workload/workload-plan.ts";
@@ -13,6 +14,7 @@ import {
   withCorrectedImports,
   withFanIn,
   withIncident,
+  withLetters,
   withLowCaps,
   withRenewalThreads,
   withTeardowns,
@@ -24,18 +26,25 @@ import { UNIQUE_FEATURES } from "./unique-jobs.ts";
 /** Most drawn plans have the default reserve, so a saved plan need not state it. */
 const { reserveBytes: _, ...REQUIRED_SIZES } = PLAIN_CLUSTER.sizes;
 
+/** The parts that some seeds add to their plans, in this order. */
+const ADDITIONS: readonly ((plan: StackPlan) => StackPlan)[] = [
+  withFanIn,
+  withTeardowns,
+  withLowCaps,
+  withBystander,
+  withUniqueJobs,
+  withCorrectedImports,
+  withLetters,
+  withRenewalThreads,
+  withIncident,
+];
+
 /** The simulator of the whole stack. */
 export const STACK_SIMULATOR: Simulator<StackPlan> = {
   parts: { cluster: "three nodes and the nemesis", edges: "edge processes on every node" },
   planOfSeed: (...draw) => ({
     checksHolders: true,
-    ...withIncident(
-      withRenewalThreads(
-        withCorrectedImports(
-          withUniqueJobs(withBystander(withLowCaps(withTeardowns(withFanIn(planOfSeed(...draw)))))),
-        ),
-      ),
-    ),
+    ...ADDITIONS.reduce((plan, add) => add(plan), planOfSeed(...draw)),
   }),
   sample: { ...PLAIN_CLUSTER, sizes: REQUIRED_SIZES, workload: PLAIN_WORKLOAD, faultyMs: 0 },
   execute: runStack,
@@ -47,6 +56,8 @@ export const STACK_SIMULATOR: Simulator<StackPlan> = {
     simplerUniqueJobs,
     ({ fanIn, ...plan }) =>
       fanIn ? [plan, ...simplerFanIns(fanIn).map((each) => ({ ...plan, fanIn: each }))] : [],
+    ({ letters, ...plan }) =>
+      letters ? [plan, ...simplerLetters(letters).map((each) => ({ ...plan, letters: each }))] : [],
     ({ importPartitions, ...plan }) => (importPartitions === undefined ? [] : [plan]),
     ({ hasTeardowns, ...plan }) => (hasTeardowns === undefined ? [] : [plan]),
     ({ cacheCap, ...plan }) => (cacheCap === undefined ? [] : [plan]),
@@ -57,6 +68,7 @@ export const STACK_SIMULATOR: Simulator<StackPlan> = {
     ...FEATURES,
     ...UNIQUE_FEATURES,
     ...FAN_IN_FEATURES,
+    ...LETTER_FEATURES,
     ...INCIDENTS,
     ...CAP_FEATURES,
     ...["bystander", "memoryFlood", "diskFlood", "refusedSends", "clientRefusals"],

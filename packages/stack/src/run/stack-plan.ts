@@ -10,6 +10,7 @@ import type {
   LostResponse,
   Unreachable,
 } from "../cluster/stack-fault.ts";
+import { drawLetters, type LetterPlan } from "../dead-letters/letter-plan.ts";
 import { batchBytesOf, drawFanIn, type FanInPlan } from "../fan-in/fan-in-plan.ts";
 import { drawIncident, type IncidentPlan } from "../incidents/incident-plan.ts";
 import type { KeyChange } from "../workload/access-keys.ts";
@@ -51,6 +52,7 @@ export interface StackPlan extends ClusterPlan {
   readonly flood?: FloodPlan;
   readonly unique?: UniquePlan;
   readonly fanIn?: FanInPlan;
+  readonly letters?: LetterPlan;
   /** The number of partitions of a queue whose imports are purged and corrected. */
   readonly importPartitions?: number;
   /** Whether an operator keeps removing topics and dead-letter queues that are in use. */
@@ -164,6 +166,12 @@ export function withFanIn(plan: StackPlan): StackPlan {
   // A real node refuses to start unless a segment holds two of its largest requests.
   const walSegmentBytes = Math.max(plan.sizes.walSegmentBytes, 2 * batchBytesOf(fanIn));
   return { ...plan, fanIn, sizes: { ...plan.sizes, walSegmentBytes } };
+}
+
+/** Adds the dead-letter application to a tenth of the seeds, which have neither a shortage nor low caps. */
+export function withLetters(plan: StackPlan): StackPlan {
+  if (plan.seed % 10 !== 9) return plan;
+  return { ...plan, letters: drawLetters(plan.seed) };
 }
 
 /** Adds the corrected imports to some even seeds, whose nodes have enough memory to keep every key. */

@@ -10,6 +10,7 @@ import {
 import type { RunReport } from "@kqueuey/sim/campaign";
 import { PROMISES } from "../checks/findings.ts";
 import { StackCluster } from "../cluster/stack-cluster.ts";
+import { LetterApplication } from "../dead-letters/letter-application.ts";
 import { FanInApplication } from "../fan-in/fan-in-application.ts";
 import { FanInContext } from "../fan-in/fan-in-context.ts";
 import { runIncident } from "../incidents/run-incident.ts";
@@ -105,10 +106,12 @@ class StackRun {
     if (bystander !== undefined) await bystander.start();
     const uniqueJobs = unique && new UniqueJobs(stack, load.findings, seed);
     if (unique !== undefined) await uniqueJobs?.start(unique);
-    const { fanIn } = this.#plan;
+    const { fanIn, letters } = this.#plan;
     const parents =
       fanIn && new FanInApplication(new FanInContext(stack, fanIn, load.findings, seed));
     if (parents !== undefined) await parents.start();
+    const operator = letters && new LetterApplication(stack, letters, load.findings, seed);
+    if (operator !== undefined) await operator.start();
     await load.start();
     void this.#tap.watchNodes();
     const { importPartitions: partitions } = this.#plan;
@@ -117,6 +120,7 @@ class StackRun {
     const imports =
       partitions && runCorrectedImports(stack, load.findings, { partitions, isRunning });
     const teardowns = this.#plan.hasTeardowns && runTeardowns(stack, load.findings, isRunning);
+    const operating = operator?.run(isRunning);
     const checking = this.#plan.checksHolders === true ? load.checkHolders() : undefined;
     for (const fault of faults) if (fault.atMs < faultyMs) void this.#inject(load, fault);
     await stack.sleep(faultyMs);
@@ -127,7 +131,7 @@ class StackRun {
     await stack.until(() => stack.nowMs >= this.#refusedUntilMs);
     await stack.heal();
     const drains = [load.drain(DRAIN_MS), uniqueJobs?.drain(), parents?.drain()];
-    await Promise.all([...drains, checking, imports, teardowns]);
+    await Promise.all([...drains, checking, imports, teardowns, operating]);
     if (flood !== undefined) await runFlood(stack, flood, load.findings);
     await bystander?.stop();
     this.#tap.stopWatching();
