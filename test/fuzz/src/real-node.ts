@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { createLogger, loadConfig, type RunningServer, startServer } from "@kqueuey/server";
 import { freePorts } from "../../system/harness/ports.ts";
 import { at, call, listAt, textAt } from "../../system/harness/rpc.ts";
-import type { ParentPlace } from "./rpc-samples.ts";
+import type { ParentPlace, Selection } from "./rpc-samples.ts";
 import { ensure } from "./target.ts";
 
 /** The queue that fuzz inputs address. The sentinel message is in a different queue. */
@@ -91,6 +91,18 @@ export class RealNode {
     const messages = [{ text: "parent", job: { children: 2_000 } }];
     const [sent] = listAt(await this.rpc("Send", { queue, messages }), "results");
     return { queue, id: textAt(sent, "messageId"), index: 0 };
+  }
+
+  /** Dead-letters three messages, and returns their selection. */
+  async selectDeadLetters(): Promise<Selection> {
+    const queue = "fragile";
+    await this.rpc("CreateQueue", { queue, attributes: { jobs: { attempts: 1 } } });
+    await this.rpc("Send", { queue, messages: ["a", "b", "c"].map((text) => ({ text })) });
+    await this.rpc("Receive", { queue, maxMessages: 3, visibilityTimeoutMs: 0 });
+    const described = await call(this.url, "InspectService/DescribeDeadLetters", { queue });
+    ensure(at(described, "count") === 3, "the three messages have not become dead letters");
+    const selection = at(described, "selection");
+    return { store: textAt(selection, "store"), token: textAt(selection, "token") };
   }
 
   /** Checks that the sentinel message is intact and can be acknowledged, then shuts the node down. */

@@ -44,6 +44,9 @@ export interface RpcSample {
 /** A place in a parent, as a child names it. */
 export type ParentPlace = { readonly queue: string; readonly id: string; readonly index: number };
 
+/** A selection of dead letters, as `DescribeDeadLetters` returns it. */
+export type Selection = { readonly store: string; readonly token: string };
+
 const UNKNOWN_ID = "dc16c0b4-c0a2-8a51-8ba4-4a1b4dc9a4b3";
 
 /** Returns the sample requests. `receipts` must hold at least one receipt handle of a leased message in `queue`. */
@@ -51,6 +54,7 @@ export function rpcSamples(
   queue: string,
   receipts: readonly string[],
   parent: ParentPlace = { queue, id: UNKNOWN_ID, index: 0 },
+  selection: Selection = { store: queue, token: "AQAAAAAAAAAAAA" },
 ): readonly RpcSample[] {
   return [
     ...messageSamples(queue, receipts),
@@ -58,6 +62,7 @@ export function rpcSamples(
     ...jobSamples(queue, receipts),
     ...topicSamples(queue),
     ...fanInSamples(queue, receipts, parent),
+    ...deadLetterSamples(queue, selection),
   ];
 }
 
@@ -188,6 +193,22 @@ function fanInSamples(
       delayMs: 5,
       acceptIncomplete: false,
     }),
+  ];
+}
+
+function deadLetterSamples(queue: string, selection: Selection): readonly RpcSample[] {
+  const { store } = selection;
+  const letter = { selection, messageId: UNKNOWN_ID, sequence: "1", requestId };
+  const describe = RPC.describeDeadLetters.input;
+  return [
+    sample("describeDeadLetters", describe, { queue, isForPurge: true }),
+    sample("describeDeadLetters", describe, { source: queue, store }),
+    sample("describeDeadLetters", describe, { store, onlyDeletedSources: true }),
+    sample("peekMessages", RPC.peekMessages.input, { selection, after: "1", limit: 2 }),
+    sample("cancelMessage", CancelMessageRequestSchema, letter),
+    sample("retryMessage", RPC.retryMessage.input, letter),
+    sample("startMoveTask", StartMoveTaskRequestSchema, { selection, destination: queue }),
+    sample("deleteDeadLetters", RPC.deleteDeadLetters.input, { selection, after: "2", requestId }),
   ];
 }
 

@@ -11,6 +11,7 @@ import { endRound, pausedQueues } from "./generators/inspection.ts";
 import { awaitResults } from "./generators/jobs.ts";
 import { receiveAll, release, send } from "./generators/messages.ts";
 import { completeAllAndRemove } from "./generators/scenarios.ts";
+import { actOnSelection } from "./generators/selections.ts";
 import { UNIQUE_SCENARIOS } from "./generators/unique-slots.ts";
 import { checkOnClusters, recordProgram } from "./program.ts";
 import { formatFinding } from "./shrink.ts";
@@ -84,6 +85,8 @@ test("redrives and late renewals follow their rules on every layout", async () =
     redriveOneSource(".fifo"),
     lateRenewal(),
     redriveIntoSlots([..."acbde"]),
+    actOnSelection("", "purge"),
+    actOnSelection(".fifo", "redrive"),
   ];
   const lines = steps.map((each, at) => ({ step: each, node: (at % 5) + 1, slowNode: 2 }));
   const finding = await checkOnClusters(await recordProgram({ seed: 1, without: [] }, lines));

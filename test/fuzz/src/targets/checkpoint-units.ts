@@ -13,6 +13,7 @@ import { fanIn } from "../fan-in-samples.ts";
 import { jobControl } from "../job-samples.ts";
 import { numberBytes } from "../mutate.ts";
 import { partitioning } from "../partition-samples.ts";
+import { redrive } from "../redrive-samples.ts";
 import { concatBytes } from "../samples.ts";
 import { ensure, type Target } from "../target.ts";
 
@@ -59,7 +60,13 @@ function samples(): readonly Uint8Array[] {
   full.run([{ op: "send", queue: 1, messages: Array.from({ length: 8 }, () => one), id: "a" }]);
   full.run([{ op: "receive", queue: 1, limit: 3, id: "b" }]);
   full.run([{ op: "tombstone", queue: 1, leases: [[1, 1]] }]);
-  const features = [fifoState(), partitioning(false).driver, jobControl().driver, fanIn().driver];
+  const features = [
+    fifoState(),
+    partitioning(false).driver,
+    jobControl().driver,
+    fanIn().driver,
+    redrive().driver,
+  ];
   return [empty, full, ...features, backlog(undefined), backlog("x")].map(unitsOf);
 }
 

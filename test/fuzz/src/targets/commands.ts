@@ -31,6 +31,7 @@ import { fanIn } from "../fan-in-samples.ts";
 import { jobControl } from "../job-samples.ts";
 import { numberBytes } from "../mutate.ts";
 import { partitioning } from "../partition-samples.ts";
+import { redrive } from "../redrive-samples.ts";
 import { concatBytes } from "../samples.ts";
 import { ensure, type Target } from "../target.ts";
 
@@ -187,7 +188,7 @@ function samples(): readonly Uint8Array[] {
   const creations = all.slice(0, CREATIONS);
   return [
     concatBytes(all),
-    ...[jobControl(), fanIn()].map((each) =>
+    ...[jobControl(), fanIn(), redrive()].map((each) =>
       concatBytes(each.commands.map((command) => step(10, command))),
     ),
     ...[false, true].map((removes) =>

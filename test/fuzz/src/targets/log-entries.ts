@@ -11,6 +11,7 @@ import { fanIn } from "../fan-in-samples.ts";
 import { jobControl } from "../job-samples.ts";
 import { numberBytes } from "../mutate.ts";
 import { partitioning } from "../partition-samples.ts";
+import { redrive } from "../redrive-samples.ts";
 import { concatBytes } from "../samples.ts";
 import { ensure, type Target } from "../target.ts";
 
@@ -116,7 +117,9 @@ function jobEntriesAt(level: number): readonly Uint8Array[] {
   );
   return [
     encodeEntry([{ op: "init", secret: 3 }, ...raises], 1_000),
-    ...[...jobControl().commands, ...fanIn().commands].map((command) => entryOf(command, 1_000)),
+    ...[jobControl(), fanIn(), redrive()]
+      .flatMap(({ commands }) => commands)
+      .map((command) => entryOf(command, 1_000)),
   ];
 }
 

@@ -24,7 +24,12 @@ export const rpcBodies: Target = {
   smokeInputs: 100,
   open: async () => {
     const node = await RealNode.start();
-    const methods = rpcSamples(QUEUE, await node.lease(3), await node.sendParent());
+    const methods = rpcSamples(
+      QUEUE,
+      await node.lease(3),
+      await node.sendParent(),
+      await node.selectDeadLetters(),
+    );
     return {
       samples: methods.flatMap(samplesOf),
       mutate: (input, mutator) => {

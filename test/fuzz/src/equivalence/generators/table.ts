@@ -19,6 +19,7 @@ import { MOVE_GENERATORS } from "./moves.ts";
 import { createQueue, QUEUE_GENERATORS } from "./queues.ts";
 import { SCENARIO_GENERATORS } from "./scenarios.ts";
 import { SCHEDULE_GENERATORS } from "./schedules.ts";
+import { ACT_ON_SELECTION, SELECTION_GENERATORS } from "./selections.ts";
 import { SQS_MESSAGE_GENERATORS } from "./sqs-messages.ts";
 import { PERMISSIONS, SQS_QUEUE_GENERATORS } from "./sqs-queues.ts";
 import { UNIQUE_SLOTS } from "./unique-slots.ts";
@@ -34,6 +35,7 @@ const OPERATION_GENERATORS: Readonly<Record<QueueOperation, Generator>> = {
   ...INSPECTION_GENERATORS,
   ...JOB_GENERATORS,
   ...SCHEDULE_GENERATORS,
+  ...SELECTION_GENERATORS,
   replaceText: PERMISSIONS,
 };
 
@@ -46,6 +48,7 @@ const GENERATORS: Readonly<Record<string, Generator>> = {
   limitedGroups: LIMITED_GROUPS,
   ...OPTION_GENERATORS,
   ...DEAD_LETTER_GENERATORS,
+  actOnSelection: ACT_ON_SELECTION,
   history: HISTORY,
   uniqueSlots: UNIQUE_SLOTS,
   ...FAN_IN_GENERATORS,
