@@ -396,7 +396,7 @@ export const STACK_BUGS: readonly StackBug[] = [
     tuning: incident("competingFollowUps", 300),
   }),
   bug("dead-letter-queue-is-deleted-while-in-use", "side-effects", {
-    file: "server/src/broker/queues/dead-letter-sources.ts",
+    file: "server/src/broker/dead-letters/dead-letter-sources.ts",
     find: "if (queues.length + subscriptions.length === 0) return;",
     replace: "if (subscriptions.length === 0) return;",
     tuning: { senders: [] },

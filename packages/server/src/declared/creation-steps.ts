@@ -8,7 +8,7 @@ import type { Broker, CallContext } from "../broker/broker.ts";
 import {
   checkIsNotOwnSource,
   checkSubscriptionTarget,
-} from "../broker/queues/dead-letter-sources.ts";
+} from "../broker/dead-letters/dead-letter-sources.ts";
 import type { Declarations, DeclaredQueue } from "./declarations.ts";
 import { type DeclaredSchedule, scheduleInputOf } from "./declared-schedule.ts";
 import type { DeclaredSubscription, DeclaredTopic } from "./declared-topic.ts";

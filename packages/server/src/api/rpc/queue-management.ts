@@ -15,7 +15,7 @@ import {
 } from "@kqueuey/contract";
 import type { Broker, QueueAttributeChanges, QueueDescription } from "../../broker/broker.ts";
 import type { DeadLetterSelection } from "../../broker/dead-letter-api.ts";
-import { checkIsNotOwnSource } from "../../broker/queues/dead-letter-sources.ts";
+import { checkIsNotOwnSource } from "../../broker/dead-letters/dead-letter-sources.ts";
 import { type Caller, checkQueueName, checkRange, contextFor } from "./caller.ts";
 import { subjectOf } from "./dead-letters.ts";
 import { checkTags } from "./tag-validation.ts";

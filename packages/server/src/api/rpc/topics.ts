@@ -14,7 +14,7 @@ import {
   type TopicService,
 } from "@kqueuey/contract";
 import type { Broker } from "../../broker/broker.ts";
-import { checkSubscriptionTarget } from "../../broker/queues/dead-letter-sources.ts";
+import { checkSubscriptionTarget } from "../../broker/dead-letters/dead-letter-sources.ts";
 import type { SubscribeOptions, SubscriptionPage, TopicChanges } from "../../broker/topic-api.ts";
 import type { Caller } from "./caller.ts";
 import { checkQueueName, checkRange, topicContextFor } from "./caller.ts";

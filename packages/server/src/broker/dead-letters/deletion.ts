@@ -8,9 +8,9 @@ import type { InspectedMessage } from "@kqueuey/replica";
 import type { CallContext } from "../call-context.ts";
 import { asJobOutcome, unexpectedResult } from "../calls/command-outcomes.ts";
 import type { Holder } from "../calls/holders.ts";
+import { mergePeeks } from "../calls/peek-pages.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
 import type { DeadLetterApi, DeletedLetters } from "../dead-letter-api.ts";
-import { mergePeeks } from "../inspect/peek-pages.ts";
 import { readSelectedPages, resolveSelection } from "./selection.ts";
 
 /** The commands of one page run concurrently, and therefore share log entries. */

@@ -16,9 +16,9 @@ import type {
   DeadLetterDescription,
   DeadLetterQuery,
 } from "../dead-letter-api.ts";
-import { sourceQueuesOf } from "../queues/dead-letter-sources.ts";
 import { TopicCatalogue } from "../topics/topic-catalogue.ts";
 import { hasChosenAttempts } from "./chosen-attempts.ts";
+import { sourceQueuesOf } from "./dead-letter-sources.ts";
 import { nameOfOwner } from "./ownership.ts";
 import { selectionOf } from "./selection.ts";
 import { countStore, type SourceCount, type StoreCounts, totalOf } from "./store-counts.ts";

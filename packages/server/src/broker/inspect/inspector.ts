@@ -19,6 +19,7 @@ import {
   partialSearchError,
   unexpectedResponse,
 } from "../calls/message-finder.ts";
+import { type HolderPage, mergePeeks } from "../calls/peek-pages.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
 import type { QueueLocation } from "../calls/queue-directory.ts";
 import { findOwnMessage, type OwnMessage } from "../dead-letters/own-message.ts";
@@ -44,7 +45,6 @@ import { buildExplanation, type ExplanationFacts, withHistory } from "./explanat
 import { FinishedMessages, withStack } from "./finished-messages.ts";
 import { searchMessages } from "./message-search.ts";
 import { withWorkers } from "./message-workers.ts";
-import { type HolderPage, mergePeeks } from "./peek-pages.ts";
 import { listQueueStats, type QueueStatsDeps } from "./queue-stats.ts";
 import { type ObservedStats, type QueueSurvey, surveyQueues } from "./queue-survey.ts";
 

@@ -9,9 +9,9 @@ import { POLICY_ATTRIBUTE, withLocalPolicy } from "../attributes/local-policy.ts
 import type { Broker, CallContext } from "../broker.ts";
 import { callEngine, unexpectedReply } from "../calls/engine-call.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
+import { checkHasNoSources } from "../dead-letters/dead-letter-sources.ts";
 import { namingUnavailablePartition } from "../partitions/queue-partitions.ts";
 import type { ClusterSettings } from "../settings/cluster-settings.ts";
-import { checkHasNoSources } from "./dead-letter-sources.ts";
 import type { QueueAdmin } from "./queue-admin.ts";
 import type { QueuePauses } from "./queue-pauses.ts";
 

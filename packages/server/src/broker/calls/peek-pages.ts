@@ -1,7 +1,7 @@
 /** Merges the pages that the partitions of a queue return for one peek. */
 import type { PeekOrder } from "@kqueuey/queue";
 import type { InspectedMessage } from "@kqueuey/replica";
-import type { Holder } from "../calls/holders.ts";
+import type { Holder } from "./holders.ts";
 
 /** The page of one queue or partition. */
 export interface HolderPage {
