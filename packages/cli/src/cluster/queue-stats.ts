@@ -118,6 +118,9 @@ export function withDeadLetterCounts(
   return rows.map((row) => ({
     ...row,
     deadLetterCounts: countDeadLetters(row, (store) => {
+      // A caller who may see a queue may also see its managed queue.
+      const isVisible = isManaged({ name: store }) || sizes.has(store);
+      if (row.hasUnknownDeadLetters && !isVisible) return undefined;
       const count =
         store === row.deadLetterQueue ? (row.deadLetters ?? 0) : (sizes.get(store) ?? 0);
       return { count, isExact: isManaged({ name: store }) || !row.mayHaveFewerDeadLetters };

@@ -247,7 +247,10 @@ export class Inspector {
 /** Converts the statistics of one queue. */
 export function queueRowOf(stats: StatsMessage): QueueStatsPage["queues"][number] {
   const { queue: name, isPaused, deadLetterQueue } = stats;
-  return { name, isPaused, deadLetterQueue, ...statsOf(stats) };
+  const isUnknown =
+    deadLetterQueue !== undefined && stats.deadLetters === 0 && !stats.hasExactDeadLetters;
+  const row = { name, isPaused, deadLetterQueue, ...statsOf(stats) };
+  return isUnknown ? { ...row, hasUnknownDeadLetters: true } : row;
 }
 
 function statsOf(stats: StatsMessage | undefined): QueueStats {

@@ -239,6 +239,11 @@ export interface QueueStats {
   readonly deadLetters?: number;
   /** Present if `deadLetters` is only an upper bound, because a node of release 2.0.0 has counted them. */
   readonly mayHaveFewerDeadLetters?: true;
+  /**
+   * Present if the absence of `deadLetters` does not prove that there are none, because the caller may not see the
+   * dead-letter queue, or because a node of release 2.0.0 has answered.
+   */
+  readonly hasUnknownDeadLetters?: true;
   /** The number of dead letters among the queue's messages, whatever their source. Absent if it is 0. */
   readonly heldDeadLetters?: number;
   /**
