@@ -141,7 +141,9 @@ test("the letters of a deleted source are listed, left by a redrive, and moved w
   expect((await t.run("dlq", "list", "failed")).out).toMatch(/^4 dead letters in failed\n/);
   expect(await t.run("dlq", "redrive", "failed", "--follow")).toMatchObject({
     code: 5,
-    out: expect.stringMatching(/moved 1 message; left 3 messages in failed\n.* deleted.* --to\n$/),
+    out: expect.stringMatching(
+      /moved 1 message; left 3 messages in failed\n.* deleted.* --to, .*\n$/,
+    ),
   });
   expect((await t.run("dlq", "redrive", "failed", "--to", "mails", "--follow")).code).toBe(0);
   expect(await bodiesOf(t, "mails")).toEqual(["m1", "m2", "m3"]);

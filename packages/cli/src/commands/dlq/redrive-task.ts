@@ -8,7 +8,7 @@ import { type ClusterOptions, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { renderJson } from "../../render/json.ts";
 import { formatCount, formatMessages, formatTime, renderTable } from "../../render/table.ts";
-import { countLeft, followTask } from "./redrive-progress.ts";
+import { countLeft, followTask, type StartedTask } from "./redrive-progress.ts";
 import type { Target } from "./target.ts";
 
 const RATE_MAX = 100_000;
@@ -76,11 +76,11 @@ export async function cancelTask(
   });
 }
 
-/** Starts a task, and follows it if the options say so. `command` is what the user has typed, without the options. */
+/** Starts a task, and follows it if the options say so. */
 export async function startTask(
   context: CliContext,
   client: ClusterClient,
-  { letters, command }: { readonly letters: DeadLetterTarget; readonly command: string },
+  { letters, ...origin }: Pick<StartedTask, "command" | "selected"> & { letters: DeadLetterTarget },
   options: TaskOptions,
 ): Promise<void> {
   const { to, rate, json } = options;
@@ -94,7 +94,7 @@ export async function startTask(
   const follows = options.follow ?? isInteractiveRun;
   if (json !== true) context.out(`started task ${taskId}\n`);
   else if (!follows) context.out(renderJson({ queue, taskId }));
-  if (follows) await followTask(context, client, { queue, taskId, json, command });
+  if (follows) await followTask(context, client, { queue, taskId, json, ...origin });
 }
 
 function renderTasks(tasks: readonly MoveTask[]): string {

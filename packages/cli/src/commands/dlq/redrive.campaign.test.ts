@@ -83,6 +83,34 @@ test("dlq redrive waits for its task when it is run interactively or with --foll
   expect([code, JSON.parse(out)]).toEqual([0, task]);
 });
 
+test("dlq redrive names the causes and the way out when a full source stops its task", async () => {
+  let nowMs = 0;
+  const t = setUp({ nowMs: () => nowMs });
+  const client = await createWithLetters(t, messages(1));
+  const cluster = await t.cluster();
+  await client.setQueueAttributes("q", { maxMessages: 1 });
+  await client.queue("q").send("fills the queue");
+  await client.setQueueAttributes("late", { deadLetter });
+  const late = client.queue("late");
+  await late.send("waits behind the letter of q");
+  await late.release(await late.receive());
+  await late.receive();
+  await cluster.advance("2s");
+  t.spy.beforeCall = async (method) => {
+    if (method !== "listMoveTasks") return;
+    nowMs += 10_000;
+    if (nowMs === 30_000) await client.setQueueAttributes("q", { maxMessages: 2 });
+    await cluster.advance("10s");
+  };
+
+  const { code, out, err } = await t.run("dlq", "redrive", "dead", "--follow");
+  expect([code, out]).toEqual([0, expect.stringContaining("moved 2 messages\n")]);
+  expect(err.trimEnd().split("\n")).toEqual([
+    expect.stringMatching(/^the task is making no progress: .* destination is full/),
+    expect.stringMatching(/redrive dead --cancel \S+, and then .*--source QUEUE/),
+  ]);
+});
+
 test("dlq redrive --list refuses --follow, which would not wait", async () => {
   const { code, err } = await setUp().run("dlq", "redrive", "q", "--list", "--follow");
   expect([code, err]).toEqual([2, expect.stringContaining("--follow waits only")]);

@@ -120,5 +120,5 @@ async function redriveAll(
       );
   }
   const command = `kqueuey dlq redrive ${formatTarget(target)}`;
-  await startTask(context, client, { letters, command }, options);
+  await startTask(context, client, { letters, command, selected }, options);
 }
