@@ -28,6 +28,16 @@ function messages(count: number): Letters {
   return Array.from({ length: count }, () => ({ body: "a" }));
 }
 
+test("dlq redrive succeeds for a queue with unlimited attempts, but moves none of its jobs", async () => {
+  const t = setUp();
+  const client = await t.client("other.fifo", "q.fifo");
+  expect(await t.run("dlq", "redrive", "q.fifo")).toMatchObject({ code: 0, err: "" });
+  await client.queue("q.fifo").send({ body: "live", groupId: "g" });
+  const moving = await t.run("dlq", "redrive", "q.fifo", "--to", "other.fifo");
+  expect(moving).toMatchObject({ code: 2, err: expect.stringContaining("attempts are unlimited") });
+  expect(await client.describeQueue("q.fifo")).toMatchObject({ available: 1 });
+});
+
 test("dlq redrive starts a task, which can be listed and cancelled", async () => {
   const t = setUp({}, { now: new Date(1_700_000_000_000) });
   const client = await createWithLetters(t, messages(1_000));

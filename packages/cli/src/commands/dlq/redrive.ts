@@ -23,6 +23,7 @@ import {
   describeSelected,
   expandDeadLetterIds,
   isUnsupported,
+  requireSelection,
   select,
 } from "./selection.ts";
 import {
@@ -95,12 +96,18 @@ async function redriveAll(
   options: Options,
 ): Promise<void> {
   const { to, json } = options;
-  const selected = await select(client, target, { signal: context.signal }).catch(
-    (error: unknown) => {
+  const command = `kqueuey dlq redrive ${formatTarget(target)}`;
+  const description = await deadLetterCallsOf(client)
+    .describe(target, { signal: context.signal })
+    .catch((error: unknown) => {
       if (isUnsupported(error)) return undefined;
       throw error;
-    },
-  );
+    });
+  // A script may redrive each of its queues. The task of a queue with unlimited attempts finds nothing to move.
+  const hasNoStore = description?.selection === undefined && description?.elsewhere.length === 0;
+  if (hasNoStore && typeof target === "string" && to === undefined)
+    return startTask(context, client, { letters: target, command, selected: undefined }, options);
+  const selected = description && requireSelection(target, description);
   // Only a count that the user has confirmed binds the task. Without one, the client can also use older nodes.
   let letters: DeadLetterTarget = target;
   await confirmOnCluster(context, options, () => {
@@ -119,6 +126,5 @@ async function redriveAll(
         `${selection.store} keeps ${formatMessages(otherMessages)} besides its dead letters; \`kqueuey move ${selection.store} ${to}\` moves every message\n`,
       );
   }
-  const command = `kqueuey dlq redrive ${formatTarget(target)}`;
   await startTask(context, client, { letters, command, selected }, options);
 }

@@ -33,6 +33,11 @@ export async function select(
     .catch((error: unknown) => {
       throw isUnsupported(error) ? olderNodesError(error) : error;
     });
+  return requireSelection(target, description);
+}
+
+/** Returns a description that has a selection. Throws if the target cannot have dead letters. */
+export function requireSelection(target: Target, description: DeadLetterDescription): Selected {
   const { selection } = description;
   if (selection !== undefined) return { ...description, selection };
   const queue = queueOf(target);
