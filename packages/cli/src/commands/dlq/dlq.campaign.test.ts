@@ -103,7 +103,7 @@ test("an ambiguous name is refused with its counts, and --source and --store eac
     expect(await t.run("dlq", verb, "failed", ...ids)).toMatchObject({
       code: 2,
       err: expect.stringMatching(
-        /1 dead letter of its own and holds 2 .*--source failed.*--store failed/,
+        /own dead letters \(1\) .* other queues \(2\).*--source failed.*--store failed/,
       ),
     });
   expect((await t.run("dlq", "show", "--source", "failed", own)).code).toBe(0);

@@ -171,6 +171,6 @@ function countsByOwner(
 }
 
 function ambiguousName(name: string, own: number, held: number): KQueueyError {
-  const text = `the name ${name} is ambiguous, because the queue has ${formatCount(own)} dead ${own === 1 ? "letter" : "letters"} of its own and holds ${formatCount(held)} of other queues: select its own with the source ${name} (--source ${name}), or those that it holds with the store ${name} (--store ${name})`;
+  const text = `the name ${name} is ambiguous, because it can mean the queue's own dead letters (${formatCount(own)}) or those that it holds for other queues (${formatCount(held)}): select its own with the source ${name} (--source ${name}), or those that it holds with the store ${name} (--store ${name})`;
   return errorWithReason("ambiguous-name", text, { own, held });
 }
