@@ -27,6 +27,7 @@ const LONGEST = [
   "/quick-seed.test.ts",
   "packages/sim/test/disks/uneven-disks.extended.test.ts",
   "packages/server/src/api/sqs/cluster-conformance.extended.test.ts",
+  "packages/sim/test/saved-plans.extended.test.ts",
   "packages/sim/src/run.property.campaign.test.ts",
   "test/system/formats/formats.test.ts",
   "test/system/versions/upgrade.test.ts",

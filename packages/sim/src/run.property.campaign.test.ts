@@ -1,12 +1,11 @@
-/** Runs tuned plans and all recorded regressions through the full simulator. Campaigns run the plans of seeds. */
+/** Runs tuned plans and the newest recorded regressions through the simulator. Campaigns run the plans of seeds. */
 
 import { describe, expect, test } from "vitest";
 import { withJobLoad, withRestarts } from "../planted/job-tuning.ts";
 import { withTopicLoad } from "../planted/topic-tuning.ts";
 import { faultFree } from "../planted/tuning.ts";
+import { NEWEST_PLANS } from "../test/saved-plans.ts";
 import { useSimulatorThread } from "../test/simulator-thread.ts";
-import { ENGINE_SIMULATOR } from "./campaign/engine-simulator.ts";
-import { readRegressions } from "./campaign/regressions.ts";
 import { planOf } from "./plan.ts";
 
 const FAULTY_MS = 4_000;
@@ -35,7 +34,7 @@ describe("the features that a run reports", () => {
 });
 
 describe("recorded regressions", () => {
-  test.each(readRegressions(ENGINE_SIMULATOR))("does not recur: $symptom", async ({ plan }) => {
+  test.each(NEWEST_PLANS)("does not recur: $symptom", async ({ plan }) => {
     expect((await run(plan)).violations).toEqual([]);
   });
 });
