@@ -18,8 +18,8 @@ export class RoomReporter {
   readonly #deps: RoomReporterDeps;
   /** The pairs of source and destination for which a read or a command is in progress. */
   readonly #busy = new Set<string>();
-  /** The time of the last request that was handled for each source. */
-  readonly #handled = new Map<number, number>();
+  /** The time of the last request that was handled for each such pair that still has a request. */
+  #handled = new Map<string, number>();
 
   constructor(deps: RoomReporterDeps) {
     this.#deps = deps;
@@ -27,11 +27,15 @@ export class RoomReporter {
 
   /** Handles the requests that are new. */
   run(requests: readonly RoomRequest[]): void {
-    if (requests.length === 0 && this.#handled.size > 0) this.#handled.clear();
+    if (requests.length === 0 && this.#handled.size === 0) return;
+    const earlier = this.#handled;
+    this.#handled = new Map();
     for (const { source, target, offered, requestedAt } of requests) {
       const key = `${source}/${target}`;
-      if (this.#handled.get(source) === requestedAt || this.#busy.has(key)) continue;
-      this.#handled.set(source, requestedAt);
+      const handledAt = earlier.get(key);
+      if (handledAt !== undefined) this.#handled.set(key, handledAt);
+      if (handledAt === requestedAt || this.#busy.has(key)) continue;
+      this.#handled.set(key, requestedAt);
       this.#busy.add(key);
       this.#readRoom(target, (room) => {
         if (room <= offered) {

@@ -5,7 +5,7 @@
 
 import type { MoveCommand } from "./entry-reader.ts";
 import { collides } from "./jobs/unique-rules.ts";
-import type { Budget, Departure, Message, Moment, Queue, Task, TaskStatus } from "./model.ts";
+import type { Departure, Message, Moment, Queue, Task, TaskStatus } from "./model.ts";
 import { type AuditedOutcome, rejected } from "./outcome.ts";
 import { Redrive } from "./redrive.ts";
 import { isSameKind, type Rules } from "./rules.ts";
@@ -120,7 +120,8 @@ export class MoveTasks {
   /** Lets the queue's running task continue, if it waits for this destination. */
   reportRoom(source: number, target: number, room: number): void {
     const task = this.#running().find((each) => each.source.id === source);
-    if (task?.awaited !== target) return;
+    if (task === undefined) return;
+    if (task.awaited !== target && task.redrive?.postponed.has(target) !== true) return;
     task.awaited = 0;
     task.rooms.set(target, room);
   }
@@ -142,7 +143,7 @@ export class MoveTasks {
     const { message, task, hasCollided } = departure;
     this.#rules.returnFromOutbox(departure, at);
     const running = this.tasks.get(message.queue)?.find(isRunning);
-    if (running?.redrive) running.redrive.next = Math.min(running.redrive.next, message.sequence);
+    running?.redrive?.takeBack(departure);
     if (task === undefined) return;
     running?.returned.add(message);
     if (hasCollided) skip(task, message);
@@ -178,16 +179,28 @@ export class MoveTasks {
       const earned = earnedIn(task, at.now - task.steppedAt);
       task.credit = Math.min(task.credit + earned, Math.max(1_000, earnedIn(task, SAVED_MS_MAX)));
       task.steppedAt = at.now;
+      const unanswered = task.awaited;
       task.awaited = 0;
       if (at.now - task.startedAt > DURATION_MS_MAX) this.end(task, "failed too-long", at);
-      else left -= share - this.#step(task, share, at);
+      else left -= share - this.#step(task, share, unanswered, at);
     }
   }
 
   /** Moves at most `steps` messages, and returns how many steps are left. */
-  #step(task: Task, steps: number, at: Moment): number {
-    for (const budget = { steps }; ; budget.steps--) {
-      const message = this.#nextMessage(task, budget);
+  #step(task: Task, steps: number, unanswered: number, at: Moment): number {
+    const budget = { steps };
+    const isFull = (to: number): boolean => this.#isFull(to);
+    const isUnknown = (to: number): boolean =>
+      this.#rules.queues.get(to)?.isSealed !== false && !task.rooms.get(to);
+    const chosen = task.redrive?.choose(budget, { unanswered, isFull, isUnknown });
+    for (; ; budget.steps--) {
+      const message = chosen ? chosen.next().value : this.#nextMessage(task);
+      if (message === "out-of-steps") return 0;
+      if (message === "waiting") {
+        task.awaited = [...(task.redrive?.postponed.keys() ?? [])].find(isUnknown) ?? 0;
+        if (task.awaited === 0 && budget.steps > 0) task.credit = Math.min(task.credit, 999);
+        return budget.steps;
+      }
       if (message === undefined || message.sequence >= task.horizon) {
         const mayCount = this.#inTransit(task.source).length === 0;
         if (mayCount && task.redrive?.countRemaining(budget) === false) return 0;
@@ -195,7 +208,7 @@ export class MoveTasks {
         return budget.steps;
       }
       if (budget.steps === 0 || task.credit < 1_000) return budget.steps;
-      if (message.state !== "ready" || this.#mustWait(task, message)) {
+      if (task.source.offered.size >= OFFERED_MAX || isFull(destinationOf(task, message))) {
         task.credit = 999;
         return budget.steps;
       }
@@ -211,19 +224,11 @@ export class MoveTasks {
     else this.end(task, status, at);
   }
 
-  #nextMessage(
-    { source, resumesAt, returned, redrive }: Task,
-    budget: Budget,
-  ): Message | undefined {
+  #nextMessage({ source, resumesAt, returned }: Task): Message | undefined {
     for (const message of [...returned].sort((a, b) => a.sequence - b.sequence)) {
-      if (message.state !== "ready" || redrive?.destinationOf(message) === 0)
-        returned.delete(message);
+      if (message.state !== "ready") returned.delete(message);
       else if (message.sequence < resumesAt) return message;
       else break;
-    }
-    if (redrive !== undefined) {
-      redrive.next = Math.max(redrive.next, resumesAt);
-      return redrive.findNext(budget);
     }
     if (resumesAt === 0) return this.#rules.oldestReady(source);
     return [...source.live.values()].find(
@@ -231,10 +236,9 @@ export class MoveTasks {
     );
   }
 
-  /** Whether the task has filled the outbox, or the message's destination is in this group and full. */
-  #mustWait(task: Task, message: Message): boolean {
-    if (task.source.offered.size >= OFFERED_MAX) return true;
-    const here = this.#rules.queues.get(destinationOf(task, message));
+  /** Whether the destination is in this group and full. */
+  #isFull(destination: number): boolean {
+    const here = this.#rules.queues.get(destination);
     if (here === undefined) return false;
     const lacksMemory = here.jobs.isCapped && here.live.size > 0;
     return (lacksMemory && this.#rules.movesWaitForMemory) || this.#rules.roomIn(here) <= 0;

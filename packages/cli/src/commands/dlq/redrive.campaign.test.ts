@@ -102,14 +102,17 @@ test("dlq redrive names the causes and the way out when a full source stops its 
   await client.queue("q").send("fills the queue");
   await client.setQueueAttributes("late", { deadLetter });
   const late = client.queue("late");
-  await late.send("waits behind the letter of q");
+  await late.send("passes the letter of q");
   await late.release(await late.receive());
   await late.receive();
   await cluster.advance("2s");
   t.spy.beforeCall = async (method) => {
     if (method !== "listMoveTasks") return;
     nowMs += 10_000;
-    if (nowMs === 30_000) await client.setQueueAttributes("q", { maxMessages: 2 });
+    if (nowMs === 40_000) {
+      expect(await client.describeQueue("late")).toMatchObject({ available: 1 });
+      await client.setQueueAttributes("q", { maxMessages: 2 });
+    }
     await cluster.advance("10s");
   };
 

@@ -48,14 +48,15 @@ import { detach } from "../messages/state-transitions.ts";
 import { refreshReadyHeads } from "../order/fifo.ts";
 import { markDestination } from "../outbox/moved-jobs.ts";
 import { putOutbox, returnWaitingMoves } from "../outbox/outbox.ts";
-import { takeRoom } from "./destination-room.ts";
+import { isFull, takeRoom } from "./destination-room.ts";
 import {
   countLeft,
   countPlanned,
   giveUpDestination,
   plannedDestination,
 } from "./planned-redrive.ts";
-import { nextReturned, skipMessage } from "./skipped-messages.ts";
+import { plannedLetters } from "./postponed-letters.ts";
+import { nextReturned, removeSequence, skipMessage } from "./skipped-messages.ts";
 import { countSelected, nextSelected, type StepBudget, sourceOf } from "./source-filter.ts";
 
 /** Applies `startMove`. */
@@ -180,6 +181,7 @@ function stepTask(
   const earned = creditFor(task, core.now - task.steppedAt);
   task.credit = Math.min(task.credit + earned, creditMax(task));
   task.steppedAt = core.now;
+  const unanswered = task.awaited;
   task.awaited = 0;
   if (core.now - task.startedAt > MOVE_DURATION_MS_MAX) {
     endTask(core, tasks, "failed", "too-long");
@@ -190,8 +192,12 @@ function stepTask(
   const mayHaveParked = (source.jobs?.wakeups.size ?? 0) + (fifo?.groups.parkedCount ?? 0) > 0;
   if (fifo !== undefined && !mayHaveParked) refreshReadyHeads(core.pool, fifo, source.nextSequence);
   const cursor = fifo?.readyHeads ?? { from: 0 };
-  for (const budget = { left: steps }; ; budget.left--) {
-    const next = nextMessage(source, task, cursor, budget);
+  const budget = { left: steps };
+  const { redrive } = task;
+  const letters =
+    redrive && plannedLetters({ core, queue: source, task, redrive, budget, unanswered });
+  for (; ; budget.left--) {
+    const next = letters ? letters.next().value : nextMessage(source, task, cursor, budget);
     const { left } = budget;
     if (next === undefined) {
       if (hasMovesInTransit(core, source) || countLeft(source, task, budget))
@@ -199,10 +205,11 @@ function stepTask(
       return budget.left;
     }
     if (next === "out-of-steps" || left === 0 || task.credit < CREDIT_PER_MESSAGE) return left;
+    if (task.awaited !== 0) return left;
     if (
       next === "blocked" ||
       source.outboxMoves >= OUTBOX_MOVES_MAX ||
-      isDestinationFull(core, task, next)
+      isFull(core, destinationOf(task, next))
     ) {
       waitOneStep(task);
       return left;
@@ -223,10 +230,9 @@ function nextMessage(
   cursor: Cursor,
   budget: StepBudget,
 ): ReturnType<typeof nextSelected> {
-  const { skips } = task;
-  const filter = task.filter ?? task.redrive;
+  const { skips, filter } = task;
   if (skips !== undefined) {
-    const returned = nextReturned(source, task, skips);
+    const returned = nextReturned(source, skips);
     if (returned !== undefined) return returned;
     cursor.from = Math.max(cursor.from, skips.end);
     if (filter !== undefined) filter.next = Math.max(filter.next, skips.end);
@@ -269,6 +275,7 @@ export function countSkippedMove(core: Core, item: ShippedItem): void {
   if (found === undefined) return;
   core.moves.touch(found.tasks);
   skipMessage(found.task, item.sequence);
+  removeSequence(found.task.redrive?.backlogs.get(item.target)?.returned ?? [], item.sequence);
 }
 
 /** Fails the task of a message that its destination in another Raft group has refused, unless the task can go on. */
@@ -373,15 +380,6 @@ function isGroupHead(queue: QueueState, page: QueuePage, position: number): bool
 function destinationOf(task: MoveTask, { page, position }: Found): number {
   if (task.redrive !== undefined) return plannedDestination(task.redrive, { page, position });
   return task.destination === 0 ? sourceOf(task, page, position) : task.destination;
-}
-
-/** Whether the message's destination is in this Raft group and has reached its maximum length or is capped. */
-function isDestinationFull(core: Core, task: MoveTask, message: Found): boolean {
-  const destination = core.queues.get(destinationOf(task, message));
-  if (destination === undefined) return false;
-  // Schedules can keep an empty queue capped, and its workers could then never end the wait.
-  const lacksMemory = destination.isCapped && destination.stored > 0;
-  return (lacksMemory && core.rules.movesWaitForMemory) || core.roomIn(destination) <= 0;
 }
 
 /** Moves one message, puts it in the outbox or skips it. Returns the reason if the task must fail. */

@@ -2,7 +2,8 @@
  * Lets a move task skip a message that collides with one in its destination. The message stays ready in its source, so
  * the task continues after the highest sequence number that it has skipped. An earlier message can still return from
  * the outbox because its destination was full. The task lists such messages and takes them first, so the capacity of
- * the outbox bounds that list. FIFO queues have no slots, and their tasks never skip.
+ * the outbox bounds that list. FIFO queues have no slots, and their tasks never skip. A task with a plan only counts
+ * here, and keeps such a list for each destination (see postponed-letters.ts).
  */
 
 import { type Located, locate } from "../../state/message-location.ts";
@@ -16,8 +17,7 @@ export function skipMessage(task: MoveTask, sequence: number): void {
   const skips = skipsOf(task);
   skips.count += 1;
   skips.end = Math.max(skips.end, sequence + 1);
-  const at = skips.returned.indexOf(sequence);
-  if (at >= 0) skips.returned.splice(at, 1);
+  removeSequence(skips.returned, sequence);
 }
 
 /** Lists a message that has returned from the outbox, if the task selects it. The caller must have touched the task. */
@@ -25,22 +25,26 @@ export function rememberReturned(task: MoveTask, { page, position }: Located): v
   const sequence = page.firstSequence + position;
   if (page.queue.fifo !== undefined || sequence >= task.horizon) return;
   if (!selects(task, page, position)) return;
-  const { returned } = skipsOf(task);
-  const before = returned.findLastIndex((each) => each <= sequence);
-  if (returned[before] !== sequence) returned.splice(before + 1, 0, sequence);
+  insertSequence(skipsOf(task).returned, sequence);
+}
+
+/** Adds a sequence number to an ascending list, unless the list has it. */
+export function insertSequence(sequences: number[], sequence: number): void {
+  const before = sequences.findLastIndex((each) => each <= sequence);
+  if (sequences[before] !== sequence) sequences.splice(before + 1, 0, sequence);
+}
+
+/** Removes a sequence number from a list, if the list has it. */
+export function removeSequence(sequences: number[], sequence: number): void {
+  const at = sequences.indexOf(sequence);
+  if (at >= 0) sequences.splice(at, 1);
 }
 
 /** Returns the oldest ready message that has returned and precedes a skipped one. The task's scan finds the others. */
-export function nextReturned(
-  queue: QueueState,
-  task: MoveTask,
-  { returned, end }: Skips,
-): Located | undefined {
+export function nextReturned(queue: QueueState, { returned, end }: Skips): Located | undefined {
   for (let sequence = returned[0]; sequence !== undefined; sequence = returned[0]) {
     const message = locate(queue, sequence);
-    const isWaiting = message !== undefined && isReady(message.page.state(message.position));
-    // The message's destination may have been given up since it was listed.
-    if (isWaiting && selects(task, message.page, message.position))
+    if (message !== undefined && isReady(message.page.state(message.position)))
       return sequence < end ? message : undefined;
     returned.shift();
   }

@@ -1,15 +1,13 @@
 /**
  * Selects the messages of a move task by their source, in a dead-letter queue that several queues share. A task with a
- * filter passes over the queue twice: first to count its messages, and then to move them. A task with a plan counts
- * afterwards (see planned-redrive.ts). Every stored message that a task passes costs one step of the entry, so both
- * cursors are replicated.
+ * filter passes over the queue twice: first to count its messages, and then to move them. Every stored message that a
+ * task passes costs one step of the entry, so both cursors are replicated.
  */
 
 import type { Located } from "../../state/message-location.ts";
 import type { MoveTask, SourceFilter } from "../../state/moves/move-tasks.ts";
 import { notificationRow } from "../../state/pages/notifications.ts";
 import { isReady, STATE } from "../../state/pages/page-layout.ts";
-import { sourceKeyOf } from "../../state/pages/source-tally.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 
 /** The steps that a scan may still use. */
@@ -30,9 +28,7 @@ export function sourceOf(
 
 /** Whether the task moves the messages that have the source of this one. */
 export function selects(task: MoveTask, page: QueuePage, position: number): boolean {
-  const { filter, redrive } = task;
-  if (redrive !== undefined)
-    return typeof redrive.routeOf(sourceKeyOf(page, position)) === "number";
+  const { filter } = task;
   return filter === undefined || sourceOf(task, page, position) === filter.source;
 }
 
@@ -62,20 +58,20 @@ export function countSelected(
 export function nextSelected(
   queue: QueueState,
   task: MoveTask,
-  cursor: Pick<SourceFilter, "next">,
+  filter: SourceFilter,
   budget: StepBudget,
 ): Located | "blocked" | "out-of-steps" | undefined {
-  if (task.filter !== undefined) countSelected(queue, task, task.filter, budget);
-  cursor.next = scan(queue, { from: cursor.next, end: task.horizon }, budget, (page, position) => {
+  countSelected(queue, task, filter, budget);
+  filter.next = scan(queue, { from: filter.next, end: task.horizon }, budget, (page, position) => {
     if (!selects(task, page, position)) return false;
     return queue.fifo === undefined
       ? isReady(page.state(position))
       : page.state(position) !== STATE.outbox;
   });
-  const page = cursor.next < task.horizon ? queue.find(cursor.next) : undefined;
+  const page = filter.next < task.horizon ? queue.find(filter.next) : undefined;
   if (page === undefined) return undefined;
   if (budget.left === 0) return "out-of-steps";
-  const position = cursor.next - page.firstSequence;
+  const position = filter.next - page.firstSequence;
   return isReady(page.state(position)) ? { page, position } : "blocked";
 }
 

@@ -18,6 +18,7 @@ import { OutboxLane } from "../../state/transfers/outbox-lane.ts";
 import { PURPOSES, type Purpose } from "../../state/transfers/transfer-state.ts";
 import { attachJob } from "../messages/job-index.ts";
 import { deleteMessage, releaseJob } from "../messages/state-transitions.ts";
+import { postponeReturned } from "../moves/postponed-letters.ts";
 import { rememberReturned } from "../moves/skipped-messages.ts";
 import { rejoinGroup, unlink } from "../order/fifo.ts";
 import { markDestination, resumeJob, suspendedJob } from "./moved-jobs.ts";
@@ -160,7 +161,12 @@ function rewindTask(core: Core, message: Located): void {
   const tasks = core.moves.of(page.queue.id);
   const task = tasks?.running;
   if (tasks === undefined || task === undefined) return;
-  const filter = task.filter ?? task.redrive;
+  const { filter, redrive } = task;
+  if (redrive !== undefined) {
+    core.moves.touch(tasks);
+    postponeReturned(redrive, message);
+    return;
+  }
   const isListed = core.rules.importsMessages && purposeOf(message) === "move";
   if (isListed || filter !== undefined) core.moves.touch(tasks);
   if (isListed) rememberReturned(task, message);
