@@ -464,6 +464,12 @@ export const STACK_BUGS: readonly StackBug[] = [
     replace: "0",
     tuning: LETTERS,
   }),
+  bug("full-source-holds-up-a-redrive", "complete-redrives", {
+    file: "queue/src/apply/moves/postponed-letters.ts",
+    find: "destination === step.unanswered || isFull(core, destination))",
+    replace: "destination < 0)",
+    tuning: LETTERS,
+  }),
   bug("resolved-store-is-not-authorized", "letter-rights", {
     file: "server/src/broker/dead-letters/description.ts",
     find: "access?.checkStore(store);",

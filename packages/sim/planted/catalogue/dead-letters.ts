@@ -6,6 +6,7 @@ import { withJobLoad } from "../job-tuning.ts";
 import { faultFree, withDeadLetterQueue, withLoad, withRates } from "../tuning.ts";
 
 const EXACT_COUNTS = "the counts of dead letters by source are exact";
+const POSTPONED_LETTERS = "queue/src/apply/moves/postponed-letters.ts";
 
 /** Lets whole batches expire, so that a worker later acknowledges consecutive dead letters as one range. */
 function abandoning(plan: Plan): Plan {
@@ -90,5 +91,47 @@ export const DEAD_LETTER_BUGS: readonly PlantedBug[] = [
     caughtBy: ["audited-moves"],
     plan: redriving,
     seedsMax: 10,
+  },
+  {
+    name: "redrive-waits-at-a-full-destination",
+    promise: "a redrive returns every dead letter that it can",
+    patches: [
+      {
+        file: POSTPONED_LETTERS,
+        find: "destination === step.unanswered || isFull(core, destination))",
+        replace: "destination < 0)",
+      },
+    ],
+    caughtBy: ["audited-moves"],
+    plan: redriving,
+    seedsMax: 20,
+  },
+  {
+    name: "redrive-overtakes-a-fifo-letter-in-flight",
+    promise: "a redrive keeps the order of each FIFO message group",
+    patches: [
+      {
+        file: POSTPONED_LETTERS,
+        find: "heldAt <= sequenceOf(letter)",
+        replace: "heldAt === sequenceOf(letter)",
+      },
+    ],
+    caughtBy: ["audited-moves"],
+    plan: redriving,
+    seedsMax: 40,
+  },
+  {
+    name: "checkpoint-drops-postponed-letters",
+    promise: "a redrive returns every dead letter that it can",
+    patches: [
+      {
+        file: "queue/src/state/moves/redrive.ts",
+        find: "BACKLOGS.write(writer, backlogs);",
+        replace: "BACKLOGS.write(writer, backlogs.slice(0, 0));",
+      },
+    ],
+    caughtBy: ["audited-moves"],
+    plan: (plan) => withRedrives(plan, true),
+    seedsMax: 40,
   },
 ];

@@ -1,9 +1,11 @@
 /**
  * A simulated client that prepares the cases in which a redrive must leave messages. In each round it creates a
- * dead-letter queue with two sources, and gives it a live message and letters of both. It may then lease a message and
- * delete a source before it redrives. No other client knows these queues, so the round ends by deleting them.
+ * dead-letter queue with two sources, and gives it a live message and letters of both. It may then lease a message,
+ * delete a source and limit the length of a source before it redrives. No other client knows these queues, so the round
+ * ends by deleting them.
  */
-import { DEFAULT_ATTRIBUTES } from "@kqueuey/queue";
+import { DEFAULT_ATTRIBUTES, firstLevelWith } from "@kqueuey/queue";
+import { setRequest } from "./admin-requests.ts";
 import { type KnownQueue, receiveRequest } from "./commands.ts";
 import type { Client, WorkloadContext } from "./context.ts";
 import { createQueue, deleteQueue, kindOf } from "./create-queue.ts";
@@ -13,13 +15,19 @@ import { Sender } from "./sender.ts";
 
 type Action = (done: () => void) => void;
 
+/** The start of the names of the client's queues. */
+export const REDRIVEN_PREFIX = "redriven-";
+
 const RECEIVE_LIMIT = 30;
-/** How long a message of the dead-letter queue stays in flight. A FIFO redrive waits for that time. */
+/** With this many groups and sends, the group of a leased letter usually has later letters, and other groups do too. */
+const FIFO_GROUPS = 2;
+const FIFO_SENDS = 3;
+/** How long a message of the dead-letter queue stays in flight. Its FIFO group waits for that time. */
 const HOLD_MS = 400;
 /** The time for the dead letters to reach another Raft group. */
 const ARRIVAL_MS = 100;
-/** The longest time that a redrive gets before its queues are deleted. */
-const REDRIVE_MS_MAX = 1_500;
+/** The longest time that a redrive gets before its full source gets room, and again before its queues are deleted. */
+const REDRIVE_MS_MAX = 750;
 
 /** Runs rounds until the workload stops sending. */
 export class Redriver {
@@ -39,7 +47,9 @@ export class Redriver {
   run(): void {
     this.#context.keepActing(this.#client, (done) => {
       const { random } = this.#client;
-      const kind = random.chance(1, 4) ? { fifo: drawFifo(random) } : {};
+      const kind = random.chance(1, 3)
+        ? { fifo: { ...drawFifo(random), groups: FIFO_GROUPS } }
+        : {};
       this.#create(kind, undefined, (store) => {
         if (store === undefined) done();
         else this.#runRound(store, done);
@@ -57,7 +67,9 @@ export class Redriver {
         sources.push(source);
         // A lease of 0 ms ends at once. A FIFO queue dead-letters the message only in the following receive.
         const receive = this.#receive(source, 0);
-        inTurn([(sent) => this.sender.send(source, sent), receive, receive], next);
+        const send: Action = (sent) => this.sender.send(source, sent);
+        const sends = new Array<Action>(store.fifo ? FIFO_SENDS : 1).fill(send);
+        inTurn([...sends, receive, receive], next);
       });
     const deleteSource: Action = (next) => {
       const source = sources.shift();
@@ -65,14 +77,25 @@ export class Redriver {
       else deleteQueue(context, this.#client, source, next);
     };
     const sendLive: Action = (next) => this.sender.send(store, next);
+    const wait: Action = (next) => context.later(random.between(ARRIVAL_MS, REDRIVE_MS_MAX), next);
+    const level = context.cluster.leadingReplica()?.machine.level ?? 0;
+    // A partitioned queue cannot have a maximum length.
+    const mayLimit = level >= firstLevelWith("redrivesSkip") && !context.plan.partitions;
+    const isLimited = mayLimit && random.chance(2, 3);
+    const limitSource = (maxMessages: number): Action[] =>
+      isLimited ? [(next) => this.#limit(sources[0], maxMessages, next)] : [];
     inTurn(
       [
         ...random.shuffle([addSource, addSource, sendLive]),
         (next) => context.later(ARRIVAL_MS, next),
-        ...(random.chance(1, 2) ? [this.#receive(store, HOLD_MS)] : []),
-        ...(random.chance(3, 4) ? [deleteSource] : []),
+        ...(store.fifo || random.chance(1, 2) ? [this.#receive(store, HOLD_MS)] : []),
+        ...(random.chance(1, 2) ? [deleteSource] : []),
+        ...limitSource(1),
         (next) => this.#mover.start(store, next),
-        (next) => context.later(random.between(ARRIVAL_MS, REDRIVE_MS_MAX), next),
+        wait,
+        ...limitSource(random.pick([0, 3])),
+        wait,
+        ...limitSource(0),
         deleteSource,
         deleteSource,
         (next) => deleteQueue(context, this.#client, store, next),
@@ -90,7 +113,7 @@ export class Redriver {
     const context = this.#context;
     const client = this.#client;
     this.#created += 1;
-    const name = `redriven-${client.number}-${this.#created}`;
+    const name = `${REDRIVEN_PREFIX}${client.number}-${this.#created}`;
     const deadLetter = store && { queueId: store.id, group: store.group, maximumReceives: 1 };
     const attributes = { ...DEFAULT_ATTRIBUTES, ...kindOf(kind), deadLetter };
     const countMax = context.plan.partitions?.countMax;
@@ -100,6 +123,21 @@ export class Redriver {
     createQueue(context, client, queue, (created) =>
       done(created && { name, ...created, ...kind, ...context.routing }),
     );
+  }
+
+  /** Sets the maximum length of a queue, or removes it with 0. */
+  #limit(queue: KnownQueue | undefined, maxMessages: number, done: () => void): void {
+    const context = this.#context;
+    if (queue === undefined) {
+      done();
+      return;
+    }
+    const request = setRequest(queue, { jobs: { maxMessages } }, this.#client.ids.next());
+    context.submit(this.#client, request, ({ response }) => {
+      // The deletions that end the round can fail too, and a redrive would then wait for room for ever.
+      if (maxMessages === 0 && response.kind === "unknown") this.#limit(queue, 0, done);
+      else done();
+    });
   }
 
   /** A receive with a lease takes one message, and one without a lease fails all that it finds. */

@@ -108,11 +108,15 @@ export class LetterActions {
   }
 
   /** Redrives a selection. The task must move every letter that has somewhere to go, and report each of the others. */
-  async redrive(counted: Counted, destination: string | undefined): Promise<void> {
+  async redrive(
+    counted: Counted,
+    destination: string | undefined,
+    meanwhile?: () => Promise<void>,
+  ): Promise<void> {
     const context = this.#context;
     const { caller, selection, stays } = counted;
     const current = stays.filter((each) => context.ledger.isCurrent(each));
-    const task = await this.#runTask(counted, destination);
+    const task = await this.#runTask(counted, destination, meanwhile);
     const held = await this.#findHeld(selection, current);
     const reasons = current.map((stay) => {
       const { name, isDeleted, isOfCopies } = must(stay.owner, "an owner for a dead letter");
@@ -135,6 +139,27 @@ export class LetterActions {
     if (left.includes("source_deleted")) context.count("lettersOfDeletedSources");
     if (left.includes("not_allowed")) context.count("forbiddenCopies");
     if (left.includes("not_ready")) context.count("lettersInFlight");
+  }
+
+  /** Redrives a selection while `alpha` is full, and gives it room only after the other sources have their letters. */
+  async redrivePastFullSource(counted: Counted): Promise<void> {
+    const context = this.#context;
+    const alpha = context.nameOf("alpha");
+    const returnable = counted.stays.filter(
+      (each) => context.ledger.isCurrent(each) && each.owner?.isDeleted === false,
+    );
+    const others = returnable.filter(({ owner }) => owner?.name !== alpha);
+    await this.#traffic.fillAlpha();
+    await this.redrive(counted, undefined, async () => {
+      await this.#traffic.waitFor(async () => {
+        const found = await context.find(counted.selection.store);
+        const stuck = others.find(({ label }) => found.get(label)?.state === "ready");
+        return stuck && `${stuck.label} waits for the full queue ${alpha}`;
+      }, "complete-redrives");
+      await context.client.setQueueAttributes(alpha, { maxMessages: 0 });
+    });
+    if (others.length > 0 && others.length < returnable.length)
+      context.count("lettersPastAFullSource");
   }
 
   /** Deletes or redrives any one message of the store through a selection, which must reach only its own letters. */
@@ -192,12 +217,14 @@ export class LetterActions {
   async #runTask(
     { caller, selection }: Counted,
     destination: string | undefined,
+    meanwhile: (() => Promise<void>) | undefined,
   ): Promise<MoveTask> {
     const context = this.#context;
     const { taskId } = await caller.client.redrive(selection, {
       ...(destination !== undefined && { destination }),
       ...(context.random.chance(1, 3) && { messagesPerSecond: 20 }),
     });
+    await meanwhile?.();
     let task: MoveTask | undefined;
     await this.#traffic.waitFor(async () => {
       const tasks = await context.client.listRedrives({ store: selection.store });

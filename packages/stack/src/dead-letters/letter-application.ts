@@ -158,6 +158,11 @@ export class LetterApplication {
   #act(counted: Counted): Promise<void> {
     const context = this.#context;
     const actions = this.#actions;
+    const isShared = [context.nameOf("alpha"), context.nameOf("beta")].every((name) =>
+      counted.stays.some(({ owner }) => owner?.name === name && !owner.isDeleted),
+    );
+    if (isShared && context.plan.partitions === 1 && context.random.chance(1, 2))
+      return actions.redrivePastFullSource(counted);
     const ofAnyKey = [
       () => actions.purge(counted),
       () => actions.redrive(counted, undefined),

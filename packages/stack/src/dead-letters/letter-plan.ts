@@ -20,6 +20,7 @@ export const LETTER_FEATURES = [
   "lettersThatDiedAgain",
   "lettersOfDeletedSources",
   "lettersInFlight",
+  "lettersPastAFullSource",
   "forbiddenCopies",
   "refusedKeys",
 ] as const;

@@ -5,6 +5,7 @@
  */
 import type { NewQueueAttributes } from "@kqueuey/client";
 import { unfinished } from "@kqueuey/sim";
+import type { Check } from "../checks/findings.ts";
 import type { LetterContext, Role } from "./letter-context.ts";
 import type { Owner } from "./letter-ledger.ts";
 
@@ -125,6 +126,14 @@ export class LetterTraffic {
     await context.client.queue(context.nameOf("store")).receive(options);
   }
 
+  /** Makes `alpha` full. Only a queue with one partition can have a maximum length. */
+  async fillAlpha(): Promise<void> {
+    const { client, ledger } = this.#context;
+    const { name } = this.#owners.alpha;
+    await client.queue(name).send(this.#messageOf(ledger.add(name), "alpha"));
+    await client.setQueueAttributes(name, { maxMessages: 1 });
+  }
+
   /** Gives the store new partitions, once. Its letters stay in the old ones. */
   async repartitionStore(): Promise<void> {
     const context = this.#context;
@@ -134,13 +143,16 @@ export class LetterTraffic {
   }
 
   /** Repeats `describePending` until it returns undefined. */
-  async waitFor(describePending: () => Promise<string | undefined>): Promise<void> {
+  async waitFor(
+    describePending: () => Promise<string | undefined>,
+    check: Check = "letter-counts",
+  ): Promise<void> {
     const context = this.#context;
     const endMs = context.stack.nowMs + WAIT_MS_MAX;
     for (let pauseMs = POLL_MS; ; pauseMs = Math.min(2 * pauseMs, POLL_MS_MAX)) {
       const pending = await describePending();
       if (pending === undefined) return;
-      if (context.stack.nowMs >= endMs) context.fail("letter-counts", unfinished(pending));
+      if (context.stack.nowMs >= endMs) context.fail(check, unfinished(pending));
       await context.stack.sleep(pauseMs);
     }
   }

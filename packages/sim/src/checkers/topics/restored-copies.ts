@@ -11,6 +11,7 @@ import { GROUP, type SimCluster } from "../../cluster/cluster.ts";
 import type { MessageId } from "../../history/event.ts";
 import { setRequest } from "../../workload/admin-requests.ts";
 import { commandOf } from "../../workload/commands.ts";
+import { REDRIVEN_PREFIX } from "../../workload/redriver.ts";
 import type { RequestIds } from "../../workload/request-ids.ts";
 import { messageIdOf } from "../../workload/response.ts";
 import { blockedLanes } from "../../workload/topics/blocked-lanes.ts";
@@ -76,12 +77,14 @@ export class RestoredCopies {
   }
 }
 
-/** A restored cluster has no consumers, so its lanes can empty only if the subscribed queues have no maximum length. */
+/** A restored cluster has no consumers, so its lanes and redrives finish only if no target has a maximum length. */
 export function liftMaximumLengths(cluster: SimCluster, ids: RequestIds): void {
   const leader = cluster.leader();
   const machine = cluster.leadingReplica()?.machine;
   if (leader === undefined || machine === undefined) return;
-  const queues = machine.list({ prefix: SUBSCRIBER_PREFIX, after: "", limit: 100 });
+  const queues = [SUBSCRIBER_PREFIX, REDRIVEN_PREFIX].flatMap((prefix) =>
+    machine.list({ prefix, after: "", limit: 100 }),
+  );
   for (const { name, queueId: id, group } of queues) {
     if ((machine.attributes(id)?.jobs?.maxMessages ?? 0) === 0) continue;
     const { request } = setRequest({ name, id, group }, { jobs: { maxMessages: 0 } }, ids.next());
