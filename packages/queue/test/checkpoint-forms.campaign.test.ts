@@ -71,7 +71,7 @@ lease extended by a grace       424    016bc90b
 overtaken follow-up             579    f1889dc1
 outbox order in a slot          388    c63b9b8a
 children and an heir            521    027ac6de
-retention mark                  325    ca415d5b
+retention marks                 349    8ff42d62
 `;
 
 const RAISE = { op: "raise", level: 6 } as const;
@@ -361,11 +361,13 @@ const STATES: Readonly<Record<string, () => Driver>> = {
     expect(driver.machine.unreported.isEmpty).toBe(false);
     return driver;
   },
-  "retention mark"() {
+  "retention marks"() {
     const driver = withQueue({ retentionMs: 30 * 86_400_000 }, 11);
-    driver.send({}, {});
     const extra = new Map([["kqueuey.retention", "inherited"]]);
-    driver.run([{ op: "set", queue: 1, attributes: { retentionMs: 14 * 86_400_000 }, extra }]);
+    for (const days of [20, 14]) {
+      driver.send({});
+      driver.run([{ op: "set", queue: 1, attributes: { retentionMs: days * 86_400_000 }, extra }]);
+    }
     driver.advance(15 * 86_400_000);
     expect(driver.depth()).toEqual([2, 0, 0]);
     return driver;

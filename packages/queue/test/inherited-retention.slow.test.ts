@@ -1,4 +1,4 @@
-/** Tests how a managed dead-letter queue inherits the retention of its owner, and the mark that spares its letters. */
+/** Tests how a managed dead-letter queue inherits the retention of its owner, and the marks that spare its letters. */
 import { groupId } from "@kqueuey/base";
 import { afterEach, expect, test, vi } from "vitest";
 import { TEXTS_MAX } from "../src/format/limits.ts";
@@ -10,6 +10,7 @@ import {
 } from "../src/index.ts";
 import { Page } from "../src/state/pages/page.ts";
 import { PageList } from "../src/state/pages/page-list.ts";
+import { RETENTION_MARKS_MAX } from "../src/state/retention-marks.ts";
 import { checkpoint, Driver, driverAtLevel, entryOf, restore, resumed } from "./driver.ts";
 import { send } from "./fixtures.ts";
 import { syncQueue } from "./group-commands.ts";
@@ -46,15 +47,94 @@ test("a shorter inherited period deletes only later letters, also after a checkp
   }
 });
 
-test("several changes of the owner spare every letter that was stored under a longer period", () => {
+test("letters expire after their earlier period when the owner goes from 30 days to 7", () => {
+  const driver = withPair(30 * DAY);
+  const stored = storeDaily(driver, (day) => (day < 40 ? 30 : 7));
+  // The letters of day 39 are the last that get 30 days.
+  expect([39, 54, 69, 70, 97].map((day) => stored[day])).toEqual([620, 620, 320, 300, 300]);
+  expect(leftAfter(driver, 15 * DAY)).toBe(0);
+});
+
+test.each([0, 5])(
+  "letters expire while the owner alternates between 30 and 20 days, beside %i without retention",
+  (permanent) => {
+    const driver = withPair(OFF);
+    if (permanent > 0) driver.run([send(MANAGED, permanent)]);
+    const stored = storeDaily(driver, (day) => (day % 14 < 7 ? 30 : 20));
+    expect([Math.max(...stored), stored[97]]).toEqual([620 + permanent, 620 + permanent]);
+    expect(leftAfter(driver, 31 * DAY)).toBe(permanent);
+  },
+);
+
+test("after several changes of the owner, each letter has its longest period, also after a checkpoint", () => {
   const driver = marked(1);
+  for (const [days, letters] of [
+    [30, 2],
+    [20, 4],
+    [16, 8],
+  ] as const) {
+    set(driver, OWNER, days * DAY);
+    driver.run([send(MANAGED, letters)]);
+  }
+  set(driver, OWNER, 18 * DAY);
+  for (const each of [resumed(driver), driver])
+    expect(leftOnDays(each, [18, 19, 20, 21, 30, 31, 800])).toEqual([15, 7, 7, 3, 3, 1, 1]);
+});
+
+test("a longer inherited period also applies to the letters that have a shorter mark", () => {
+  const driver = marked(3, 20 * DAY);
   set(driver, OWNER, 30 * DAY);
+  set(driver, OWNER, 4 * DAY);
+  expect(leftOnDays(driver, [30, 31])).toEqual([3, 0]);
+});
+
+test("a change of the owner drops the marks that have no letter left", () => {
+  const driver = marked(3);
+  driver.run([{ op: "purge", queue: MANAGED }]);
+  for (let days = 100; days > 50; days--) set(driver, OWNER, days * DAY);
   driver.run([send(MANAGED, 2)]);
-  set(driver, OWNER, 20 * DAY);
-  driver.run([send(MANAGED, 4)]);
-  set(driver, OWNER, 25 * DAY);
-  expect(leftAfter(driver, 24 * DAY)).toBe(7);
-  expect(leftAfter(driver, 2 * DAY)).toBe(3);
+  set(driver, OWNER, 4 * DAY);
+  expect(leftOnDays(resumed(driver), [51, 52])).toEqual([2, 0]);
+});
+
+test.each([
+  { steps: RETENTION_MARKS_MAX - 1, extended: 0 },
+  { steps: RETENTION_MARKS_MAX + 2, extended: 3 },
+])("$steps further shortenings add $extended letters to the last mark", ({ steps, extended }) => {
+  const driver = marked(1);
+  for (let step = 1; step <= steps; step++) {
+    set(driver, OWNER, (100 - step) * DAY);
+    driver.run([send(MANAGED, 1)]);
+  }
+  set(driver, OWNER, 4 * DAY);
+  const lastDays = 100 - (RETENTION_MARKS_MAX - 1);
+  expect(leftOnDays(resumed(driver), [lastDays, lastDays + 1, 100])).toEqual([
+    RETENTION_MARKS_MAX + extended,
+    RETENTION_MARKS_MAX - 1,
+    1,
+  ]);
+});
+
+test("the expiry of many marked letters continues in the next entries", () => {
+  const driver = marked(2_500, 30 * DAY);
+  driver.run([send(MANAGED, 100)]);
+  expect(leftOnDays(driver, [31, 31, 31])).toEqual([1_576, 552, 0]);
+});
+
+test("a retry of a marked letter may fall after the current period, but not after its own", () => {
+  const driver = marked(2, 30 * DAY);
+  const deadLetter = { queueId: queueId(3), group: groupId(0), maximumReceives: 9 };
+  const retry = { initialMs: 3_600_000, maxMs: 3_600_000, factorPercent: 100, jitterPercent: 0 };
+  driver.run([
+    { op: "create", queue: 3, attributes: { retentionMs: OFF } },
+    { op: "set", queue: MANAGED, attributes: { deadLetter, jobs: { retry } } },
+  ]);
+  const moved = [20 * DAY, 30 * DAY - 60_000].map((timeMs) => {
+    driver.run([{ op: "receive", queue: MANAGED, limit: 1, visibilityMs: 1_000 }], timeMs);
+    leftAfter(driver, 2_000);
+    return driver.machine.available(queueId(3));
+  });
+  expect(moved).toEqual([0, 1]);
 });
 
 test.each([
@@ -73,11 +153,14 @@ test.each([
   },
 );
 
-test("the mark survives the restore of a backup, which advances the sequence numbers", () => {
-  const driver = resumed(marked(3));
+test.each([
+  { earlierMs: OFF, left: [3, 3] },
+  { earlierMs: 30 * DAY, left: [3, 0] },
+])("a mark of $earlierMs ms survives a restore, which advances the sequence numbers", (row) => {
+  const driver = resumed(marked(3, row.earlierMs));
   driver.machine.markRestored("1-0");
   driver.run([send(MANAGED, 2)]);
-  expect(leftAfter(driver, 15 * DAY)).toBe(3);
+  expect(leftOnDays(driver, [15, 31])).toEqual(row.left);
 });
 
 test("a spared letter that is dead-lettered again starts a new period", () => {
@@ -93,8 +176,8 @@ test("a spared letter that is dead-lettered again starts a new period", () => {
   expect(driver.machine.available(queueId(3))).toBe(1);
 });
 
-test("letters below the mark cause no scan in any later second, but keep their age and their timer", () => {
-  const driver = marked(5_000);
+test.each([OFF, 30 * DAY])("letters with a mark of %i ms cause no scan in an idle second", (ms) => {
+  const driver = marked(5_000, ms);
   driver.run([send(MANAGED, 1)], 10 * DAY);
   for (const each of [resumed(driver), driver]) {
     for (const [days, left] of [
@@ -180,12 +263,22 @@ function withPair(ownerMs: number, managedMs = ownerMs, driver = new Driver()): 
   return driver;
 }
 
-/** Returns a managed queue that had no retention when it stored its letters, and has inherited 14 days since. */
-function marked(letters: number): Driver {
-  const driver = withPair(OFF);
+/** Returns a managed queue that has stored its letters under `earlierMs`, and has inherited 14 days since. */
+function marked(letters: number, earlierMs = OFF): Driver {
+  const driver = withPair(earlierMs);
   for (let left = letters; left > 0; left -= 500) driver.run([send(MANAGED, Math.min(left, 500))]);
   set(driver, OWNER, 4 * DAY);
   return driver;
+}
+
+/** Stores 20 letters on each of 98 days, under the owner's period of that day. Returns the depth of each day. */
+function storeDaily(driver: Driver, ownerDaysOn: (day: number) => number): number[] {
+  return Array.from({ length: 98 }, (_, day) => {
+    driver.run([], day * DAY);
+    set(driver, OWNER, ownerDaysOn(day) * DAY);
+    driver.run([send(MANAGED, 20)]);
+    return leftAfter(driver, 0);
+  });
 }
 
 function set(driver: Driver, queue: number, retentionMs: number): void {
@@ -199,6 +292,10 @@ function periodOf({ machine }: Driver): number | undefined {
 
 function follows({ machine }: Driver): boolean {
   return !hasOwnRetention(machine.describe(queueId(MANAGED))?.extra ?? new Map());
+}
+
+function leftOnDays(driver: Driver, days: readonly number[]): number[] {
+  return days.map((day) => leftAfter(driver, day * DAY - driver.timeMs));
 }
 
 function leftAfter(driver: Driver, ms: number): number {

@@ -150,6 +150,20 @@ test("a longer retention of a managed queue counts the dead letters that its inh
   expect(await textsIn(client, "q.dead")).toEqual([]);
 });
 
+test("a shorter retention of an owner counts and deletes no dead letter, which expires after its earlier period", async () => {
+  const dayMs = 86_400_000;
+  const cluster = await start({ attempts: 1, retentionMs: 30 * dayMs });
+  const { kq, client, reader } = cluster;
+  await deadLetter(cluster, "q", ["old"]);
+  await kq.advance(21 * dayMs);
+  expect(await describeRetentionChange(reader, "q", 7 * dayMs)).toBeUndefined();
+  await client.setQueueAttributes("q", { retentionMs: 7 * dayMs });
+  await kq.advance(8 * dayMs);
+  expect(await describeRetentionChange(reader, "q.dead", 20 * dayMs)).toContain("1 dead letter");
+  await kq.advance(2 * dayMs);
+  expect(await textsIn(client, "q.dead")).toEqual([]);
+});
+
 test("a count that is refused or unavailable does not prevent the action, but a missing queue does", async () => {
   const { reader, describe } = await startWithBacklog();
   for (const code of ["ACCESS_DENIED", "UNAVAILABLE"] as const) {

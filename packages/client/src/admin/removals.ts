@@ -87,10 +87,10 @@ export async function describeRetentionChange(
 ): Promise<string | undefined> {
   const { attributes } = await reader.describeQueue({ queue, omitCounts: true });
   const currentMs = (attributes && withRetentionOff(attributes).retentionMs) ?? 0;
-  // Even a longer period of a managed queue applies to the old dead letters that an inherited period has spared.
-  const endsExemption =
+  // Even a longer period of a managed queue can be shorter than the earlier period that its old dead letters have kept.
+  const endsEarlierPeriods =
     ownerOfManagedQueue(queue) !== undefined && ![0, currentMs].includes(retentionMs);
-  if (!endsExemption && !isShorterRetention(retentionMs, currentMs)) return undefined;
+  if (!endsEarlierPeriods && !isShorterRetention(retentionMs, currentMs)) return undefined;
   const description = await reader.describeQueue({ queue });
   const size = sizeOf(description);
   if (size === 0) return undefined;

@@ -190,14 +190,14 @@ export class Core {
     return (remote?.definition ?? this.queues.get(queueId) ?? creation)?.attributes;
   }
 
-  /** Whether a queue deletes the messages that outlive its retention period. */
-  hasRetention(queue: QueueState): boolean {
-    return queue.attributes.retentionMs !== RETENTION_OFF_MS || !this.rules.retentionCanBeOff;
+  /** Whether a retention period ever ends. */
+  isFiniteRetention(retentionMs: number): boolean {
+    return retentionMs !== RETENTION_OFF_MS || !this.rules.retentionCanBeOff;
   }
 
-  /** Whether the retention period of its queue applies to a message. */
+  /** Whether a message has a retention period that ends. */
   isUnderRetention({ queue, firstSequence }: QueuePage, position: number): boolean {
-    return this.hasRetention(queue) && firstSequence + position >= queue.retentionMark;
+    return this.isFiniteRetention(queue.retentionMsOf(firstSequence + position));
   }
 
   /** A lower bound of the second in which the next message outlives its retention period. */

@@ -15,9 +15,11 @@ import {
 
 const ALWAYS = 10_000;
 const MANAGED_QUEUES = "queue/src/apply/catalogue/managed-queues.ts";
+const RETENTION_MARK = "queue/src/apply/messages/retention-mark.ts";
 const STORE_COPIES = "queue/src/apply/topics/store-copies.ts";
 const WITH_ITS_OWNER = "a managed dead-letter queue is deleted with its owner";
 const NOT_SOONER = "no stored dead letter expires sooner because its owner changed";
+const STILL_EXPIRES = "a dead letter expires after the longest period under which it was stored";
 const BATCH_ONCE = "a batch is stored once for as long as its key may be repeated";
 const OWNED = "a result belongs to the access key that sent its message";
 /** Keys are repeated long after a sealed partition may forget ordinary request ids. */
@@ -111,9 +113,9 @@ export const PRODUCER_BUGS: readonly PlantedBug[] = [
     promise: NOT_SOONER,
     patches: [
       {
-        file: "queue/src/apply/messages/retention-mark.ts",
-        find: "queue.retentionMark = queue.nextSequence;",
-        replace: "",
+        file: RETENTION_MARK,
+        find: "retentionSpans(queue, beforeMs)",
+        replace: "retentionSpans(queue, 0)",
       },
     ],
     caughtBy: ["inherited-retention"],
@@ -126,8 +128,36 @@ export const PRODUCER_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/state/queue.ts",
-        find: "writer.u48(this.retentionMark);",
-        replace: "writer.u48(1);",
+        find: "queue.retentionMarks = decodeRetentionMarks(",
+        replace: "decodeRetentionMarks(",
+      },
+    ],
+    caughtBy: ["inherited-retention"],
+    plan: (plan) => withRetentionChanges(faultFree(plan)),
+    seedsMax: 10,
+  },
+  {
+    name: "marked-letters-never-expire",
+    promise: STILL_EXPIRES,
+    patches: [
+      {
+        file: RETENTION_MARK,
+        find: "spans.push({ from, below, retentionMs });",
+        replace: "spans.push({ from, below, retentionMs: 63_072_000_000 });",
+      },
+    ],
+    caughtBy: ["inherited-retention"],
+    plan: (plan) => withRetentionChanges(faultFree(plan)),
+    seedsMax: 10,
+  },
+  {
+    name: "second-shortening-extends-the-first-mark",
+    promise: STILL_EXPIRES,
+    patches: [
+      {
+        file: RETENTION_MARK,
+        find: "if (marks.length > RETENTION_MARKS_MAX) {",
+        replace: "if (marks.length > 1) {",
       },
     ],
     caughtBy: ["inherited-retention"],

@@ -265,8 +265,8 @@ export const QUEUE_BUGS: readonly PlantedBug[] = [
       },
       {
         file: "queue/src/state/queue.ts",
-        find: "Math.ceil(this.attributes.retentionMs / 1_000);",
-        replace: "Math.ceil(this.attributes.retentionMs / 1_000) % 63_071_999;",
+        find: "Math.ceil(retentionMs / 1_000);",
+        replace: "Math.ceil(retentionMs / 1_000) % 63_071_999;",
       },
     ],
     caughtBy: ["message-fate", "counters"],

@@ -1,7 +1,7 @@
 /**
  * The reference implementation of the retention of managed dead-letter queues at feature level 11. Group 0 passes an
- * owner's period on to its managed queue until a user sets that queue's own. A shorter inherited period applies only
- * to the messages from the partition's retention mark on.
+ * owner's period on to its managed queue until a user sets that queue's own. A stored message keeps the longest
+ * period that it has had. The model records that period for each message, so it shares no logic with the marks.
  */
 import { LONGEST_RETENTION_MS } from "./attribute-reader.ts";
 import type { AuditedCatalogue } from "./catalogue.ts";
@@ -16,7 +16,7 @@ export const RETENTION_ORIGIN = "kqueuey.retention";
 
 const SHORTEST_INHERITED_MS = 14 * 86_400_000;
 
-/** Applies the rules of inheritance in group 0, and those of the mark in every group. */
+/** Applies the rules of inheritance in group 0, and keeps the earlier periods of messages in every group. */
 export class ManagedRetention {
   readonly #catalogue: AuditedCatalogue;
   readonly #remote: RemoteQueues;
@@ -61,7 +61,7 @@ export class ManagedRetention {
     const local = this.#rules.queues.get(id);
     if (kind === "syncQueue") {
       const origin = command.wanted?.texts.get(RETENTION_ORIGIN);
-      if (local !== undefined) updateMark(local, localBeforeMs, origin);
+      if (local !== undefined) keepEarlierPeriods(local, localBeforeMs, origin);
       return outcome;
     }
     if (kind === "setQueue" && command.attributes.numbers.has("retentionMs"))
@@ -78,7 +78,7 @@ export class ManagedRetention {
     const keepsMark = ms === beforeMs && sparesLetters(texts.get(RETENTION_ORIGIN));
     texts.set(RETENTION_ORIGIN, keepsMark ? "confirmed" : "chosen");
     const local = this.#remote.has(id) ? undefined : this.#rules.queues.get(id);
-    if (local !== undefined) updateMark(local, ms, texts.get(RETENTION_ORIGIN));
+    if (local !== undefined) keepEarlierPeriods(local, ms, texts.get(RETENTION_ORIGIN));
   }
 
   #inherit(): void {
@@ -99,7 +99,7 @@ export class ManagedRetention {
       const numbers = new Map(local.attributes.numbers).set("retentionMs", ms);
       local.attributes = { ...local.attributes, numbers };
       this.#rules.touched.add(local);
-      updateMark(local, beforeMs, local.texts.get(RETENTION_ORIGIN));
+      keepEarlierPeriods(local, beforeMs, local.texts.get(RETENTION_ORIGIN));
     }
   }
 
@@ -111,13 +111,14 @@ export class ManagedRetention {
   }
 }
 
-function updateMark(queue: Queue, beforeMs: number, origin: string | undefined): void {
-  queue.hasInheritedRetention = sparesLetters(origin);
-  if (!queue.hasInheritedRetention) queue.retentionMark = 0;
-  else if (queue.number("retentionMs") < beforeMs) {
-    queue.retentionMark = queue.nextSequence;
-    queue.hasSparedMessages ||= queue.live.size > 0;
+function keepEarlierPeriods(queue: Queue, beforeMs: number, origin: string | undefined): void {
+  const earlier = new Map<number, number>();
+  for (const sequence of sparesLetters(origin) ? queue.live.keys() : []) {
+    const ms = queue.earlierRetentionMs.get(sequence) ?? beforeMs;
+    if (ms > queue.number("retentionMs")) earlier.set(sequence, ms);
   }
+  queue.earlierRetentionMs = earlier;
+  queue.hasSparedMessages ||= earlier.size > 0;
 }
 
 function sparesLetters(origin: string | undefined): boolean {

@@ -1,17 +1,17 @@
 /**
- * Checks that no stored dead letter expires sooner because the retention of its owner has changed, and that a shorter
- * inherited period does apply to later letters.
+ * Checks that no stored dead letter expires sooner because the retention of its owner has changed, and that each
+ * letter does expire after the longest period under which it was stored.
  *
  * An inherited period lasts at least 14 days, which no run does. The checker therefore replays the committed log in a
  * machine of its own. At chosen entries it loads a checkpoint of that machine, advances the copy by weeks, and counts
- * the letters that expire. What a letter is owed follows from the periods under which it was stored, not from the mark.
+ * the letters that expire.
  */
 import { clusterTime, groupId, logIndex, must, type NodeId, wallTime } from "@kqueuey/base";
 import { EntryBuilder, QueueMachine, queueId } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";
 import type { Auditor } from "../auditor/auditor.ts";
 import { RETENTION_ORIGIN } from "../auditor/managed-retention.ts";
-import type { Message, Queue } from "../auditor/model.ts";
+import { type Queue, retentionMsOf } from "../auditor/model.ts";
 import type { Checker, Violation } from "./checker.ts";
 import { ViolationList } from "./violation-list.ts";
 
@@ -33,20 +33,19 @@ interface Probe {
 /** What the checker remembers about a managed queue. */
 interface Observed {
   readonly retentionMs: number;
-  readonly mark: number;
-  /** Whether a probe has seen letters on both sides of this mark. */
+  /** Whether any stored letter had an earlier period. */
+  readonly hasEarlier: boolean;
+  /** Whether a probe has seen letters with the current period beside those with an earlier one. */
   readonly isProbedAcross: boolean;
 }
 
 /** Compares group 0's periods with the model, and probes the future of the stored letters. */
 export class InheritedRetention implements Checker {
   readonly name = "inherited-retention";
-  readonly promise = "no stored dead letter expires sooner because its owner changed";
+  readonly promise = "a dead letter expires after the longest period under which it was stored";
   readonly #violations = new ViolationList(this.name, this.promise);
   readonly #auditor: Auditor;
   readonly #observed = new Map<Queue, Observed>();
-  /** The longest earlier period under which each letter was stored, since a user last chose one. */
-  readonly #owedMs = new Map<Message, number>();
   readonly #probes = new Map<number, Probe[]>();
   #probeCount = 0;
   #index = 0;
@@ -95,46 +94,29 @@ export class InheritedRetention implements Checker {
 
   #observe(queue: Queue): void {
     const before = this.#observed.get(queue);
-    const { retentionMark: mark, live } = queue;
+    const { earlierRetentionMs: earlier, live, nextSequence } = queue;
     const retentionMs = queue.number("retentionMs");
-    const isChanged =
-      before !== undefined && (retentionMs !== before.retentionMs || mark !== before.mark);
-    if (isChanged) this.#recordEarlierPeriod(queue, before.retentionMs);
+    // The oldest letter has the longest period.
+    const hasEarlier = earlier.has(live.keys().next().value ?? 0);
+    const isChanged = before !== undefined && retentionMs !== before.retentionMs;
     const wasAcross = !isChanged && before?.isProbedAcross === true;
     const isAcross =
-      !wasAcross &&
-      (live.keys().next().value ?? mark) < mark &&
-      live.has(queue.nextSequence - 1) &&
-      queue.nextSequence > mark;
-    this.#observed.set(queue, { retentionMs, mark, isProbedAcross: wasAcross || isAcross });
-    const isUnderMark = mark > 0 || (before?.mark ?? 0) > 0;
-    if (isUnderMark && live.size > 0 && (isChanged || isAcross)) this.#planProbes(queue);
-  }
-
-  #recordEarlierPeriod(queue: Queue, earlierMs: number): void {
-    for (const letter of queue.live.values()) {
-      if (!queue.hasInheritedRetention) this.#owedMs.delete(letter);
-      else if (letter.arrivedAt < this.#index)
-        this.#owedMs.set(letter, Math.max(earlierMs, this.#owedMs.get(letter) ?? 0));
-    }
+      !wasAcross && hasEarlier && live.has(nextSequence - 1) && !earlier.has(nextSequence - 1);
+    this.#observed.set(queue, { retentionMs, hasEarlier, isProbedAcross: wasAcross || isAcross });
+    const isAffected = hasEarlier || before?.hasEarlier === true;
+    if (isAffected && live.size > 0 && (isChanged || isAcross)) this.#planProbes(queue);
   }
 
   #planProbes(queue: Queue): void {
     const letters = [...queue.live.values()];
     for (const afterMs of HORIZONS_MS) {
       if (queue.number("retentionMs") > afterMs || this.#probeCount === PROBES_MAX) continue;
-      const unprotected = letters.filter((each) => (this.#owedMs.get(each) ?? 0) < afterMs);
+      const due = letters.filter((letter) => retentionMsOf(letter) < afterMs);
       // A time to live, a later due time or a transfer can keep a letter from expiring with its retention period.
-      const certain = letters.filter(
-        ({ sequence, job, state, isPostponed }) =>
-          sequence >= queue.retentionMark && job === undefined && state === "ready" && !isPostponed,
+      const certain = due.filter(
+        ({ job, state, isPostponed }) => job === undefined && state === "ready" && !isPostponed,
       );
-      const probe = {
-        queue: queue.id,
-        afterMs,
-        atLeast: certain.length,
-        atMost: unprotected.length,
-      };
+      const probe = { queue: queue.id, afterMs, atLeast: certain.length, atMost: due.length };
       this.#probes.set(this.#index, [...(this.#probes.get(this.#index) ?? []), probe]);
       this.#probeCount += 1;
     }

@@ -17,7 +17,7 @@ import { STEP } from "../../state/core.ts";
 import { countInOutbox } from "../../state/outbox-messages.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
 import { positionOf } from "../../state/pages/page-pool.ts";
-import type { QueuePage, QueueState } from "../../state/queue.ts";
+import { type QueuePage, type QueueState, secondsOfRetention } from "../../state/queue.ts";
 import { ExpiryRecord } from "../../state/statistics/expiry-record.ts";
 import { countEvent } from "../../state/statistics/job-events.ts";
 import { MARK } from "../../state/units/units.ts";
@@ -34,11 +34,22 @@ import {
   recordAttemptEnd,
   tryCountInterruption,
 } from "../leases/worker-leases.ts";
-import { oldestSecondFromMark } from "../messages/retention-mark.ts";
+import {
+  oldestSecondInSpan,
+  type RetentionSpan,
+  retentionSpans,
+} from "../messages/retention-mark.ts";
 import { deleteMessage, detach, putReady } from "../messages/state-transitions.ts";
 import { stepMoves } from "../moves/move.ts";
 import { awaitsDelayChange, continueDelayChanges } from "../queues/fifo-delay.ts";
 import { runJobTimers } from "./job-timers.ts";
+
+/** The enforcement of retention in one entry. */
+interface RetentionPass {
+  readonly second: number;
+  /** The remaining steps, or -1 if they ran out. */
+  left: number;
+}
 
 /** Performs the transitions that are due at `core.now`. */
 export function runHousekeeping(core: Core): void {
@@ -112,28 +123,19 @@ function expireDeadline(core: Core, page: QueuePage, position: number): void {
  */
 function enforceRetention(core: Core, steps: number): number {
   const second = Math.floor(core.now / 1_000);
-  let left = steps;
-  if (core.retentionSecond >= second) return left;
+  if (core.retentionSecond >= second) return steps;
+  const pass: RetentionPass = { second, left: steps };
   if (core.retentionDue <= second) {
     core.retentionTimers.visitDue(second, (id) => {
-      if (left < 0) return second;
+      if (pass.left < 0) return second;
       const queue = core.queues.get(id);
       if (queue === undefined || queue.topic !== undefined) return Number.POSITIVE_INFINITY;
-      // The timer stays, because it makes the leader of a group with messages keep the cluster time up to date.
-      const idle = queue.stored > 0 ? second + queue.retentionSeconds : Number.POSITIVE_INFINITY;
-      if (!core.hasRetention(queue)) return idle;
-      left = enforceQueueRetention(core, queue, {
-        before: core.retentionClock.add(second, -queue.retentionSeconds),
-        steps: left,
-      });
-      if (left < 0) return second;
-      if (queue.retentionMark > 0 && queue.oldestSecond === Number.POSITIVE_INFINITY) return idle;
-      return core.retentionClock.add(queue.oldestSecond, queue.retentionSeconds + 1);
+      return enforceQueueRetention(core, queue, pass);
     });
-    if (left < 0) return 0;
+    if (pass.left < 0) return 0;
   }
   if (expireFifoRecords(core)) core.retentionSecond = second;
-  return left;
+  return pass.left;
 }
 
 /** Frees expired deduplication and receive attempt records. Returns false if the next entry has to continue. */
@@ -150,44 +152,64 @@ function expireFifoRecords(core: Core): boolean {
   return left > 0;
 }
 
-/**
- * Deletes the queue's messages enqueued before the second `before`, except those below its retention mark. Returns the
- * remaining steps, or -1 if they ran out.
- */
-function enforceQueueRetention(
+/** Deletes the queue's expired messages, and returns a lower bound of the second in which the next one expires. */
+function enforceQueueRetention(core: Core, queue: QueueState, pass: RetentionPass): number {
+  let due = Number.POSITIVE_INFINITY;
+  for (const span of retentionSpans(queue, queue.attributes.retentionMs)) {
+    if (!core.isFiniteRetention(span.retentionMs)) continue;
+    const oldest = enforceSpanRetention(core, queue, span, pass);
+    if (pass.left < 0) return pass.second;
+    due = Math.min(due, core.retentionClock.add(oldest, secondsOfRetention(span.retentionMs) + 1));
+  }
+  if (due < Number.POSITIVE_INFINITY || queue.stored === 0) return due;
+  // The timer stays, because it makes the leader of a group with messages keep the cluster time up to date.
+  return pass.second + queue.retentionSeconds;
+}
+
+/** Deletes the expired messages of a span, and returns a lower bound of the enqueue seconds of its other messages. */
+function enforceSpanRetention(
   core: Core,
   queue: QueueState,
-  task: { before: number; steps: number },
+  span: RetentionSpan,
+  pass: RetentionPass,
 ): number {
-  let left = task.steps;
-  if (queue.oldestSecond >= task.before) return left;
+  const before = core.retentionClock.add(pass.second, -secondsOfRetention(span.retentionMs));
+  if (queue.oldestSecond >= before) return queue.oldestSecond;
   let oldest = Number.POSITIVE_INFINITY;
-  for (let index = queue.pages.indexAfter(queue.retentionMark - 1); index < queue.pages.length; ) {
+  for (let index = queue.pages.indexAfter(span.from - 1); index < queue.pages.length; ) {
     const page = must(queue.pages.at(index), "page of a queue");
-    if (page.oldestSecond < task.before && countInOutbox(core, page) < page.live) {
-      left = enforcePageRetention(core, page, { before: task.before, steps: left });
-      if (left < 0) return -1;
+    if (page.firstSequence >= span.below) break;
+    if (page.oldestSecond < before && countInOutbox(core, page) < page.live) {
+      pass.left = enforcePageRetention(core, page, { span, before, steps: pass.left });
+      if (pass.left < 0) return queue.oldestSecond;
     }
-    if (page.live > 0) oldest = Math.min(oldest, oldestSecondFromMark(page));
+    oldest = Math.min(oldest, oldestSecondInSpan(page, span));
     // If the page was freed with its last message, the next page is now at this position.
     if (queue.pages.at(index) === page) index += 1;
   }
-  queue.oldestSecond = oldest;
-  return left;
+  // A queue with marks keeps its old bound, because the other spans may have older messages.
+  if (queue.retentionMarks.length === 0) queue.oldestSecond = oldest;
+  return oldest;
 }
 
+/**
+ * Deletes the page's messages of a span that were enqueued before the second `before`. Returns the remaining steps, or
+ * -1 if they ran out.
+ */
 function enforcePageRetention(
   core: Core,
   page: QueuePage,
-  task: { before: number; steps: number },
+  { span, before, steps }: { span: RetentionSpan; before: number; steps: number },
 ): number {
-  let left = task.steps;
+  let left = steps;
   let oldest = Number.POSITIVE_INFINITY;
   for (let position = 0; position < page.used; position++) {
     const state = page.state(position);
     if (state === STATE.dead) continue;
     const second = page.enqueuedSecond(position);
-    if (second >= task.before || state === STATE.outbox || !core.isUnderRetention(page, position)) {
+    const sequence = page.firstSequence + position;
+    const isInSpan = sequence >= span.from && sequence < span.below;
+    if (second >= before || state === STATE.outbox || !isInSpan) {
       oldest = Math.min(oldest, second);
       continue;
     }
@@ -200,7 +222,7 @@ function enforcePageRetention(
     recordExpiry(core, page, position, page.queue.expiries);
     core.chain.mix(STEP.retire);
     core.chain.number(page.queue.id);
-    core.chain.number(page.firstSequence + position);
+    core.chain.number(sequence);
     detach(core, page, position);
     deleteMessage(core, page, position);
     if (page.live === 0) break;

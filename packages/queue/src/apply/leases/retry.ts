@@ -9,7 +9,7 @@
 import type { RetryPolicy } from "../../format/queues/job-attributes.ts";
 import type { Core } from "../../state/core.ts";
 import { FLAG_BACKOFF } from "../../state/pages/page-layout.ts";
-import type { QueuePage } from "../../state/queue.ts";
+import { type QueuePage, secondsOfRetention } from "../../state/queue.ts";
 import {
   dropIfObsolete,
   hasDeadLetterQueue,
@@ -125,8 +125,6 @@ export function outlivesRetention(
   time: number,
 ): boolean {
   if (!core.isUnderRetention(page, position)) return false;
-  return (
-    time >=
-    core.retentionClock.add(page.enqueuedSecond(position), page.queue.retentionSeconds) * 1_000
-  );
+  const seconds = secondsOfRetention(page.queue.retentionMsOf(page.firstSequence + position));
+  return time >= core.retentionClock.add(page.enqueuedSecond(position), seconds) * 1_000;
 }

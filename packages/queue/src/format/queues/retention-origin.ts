@@ -11,7 +11,7 @@ const ATTRIBUTE = "kqueuey.retention";
 export const RETENTION_ORIGIN = {
   /** The queue follows its owner. A shorter period applies only to later messages. */
   inherited: "inherited",
-  /** A user has set the period that the queue had inherited. The earlier messages are still exempt from it. */
+  /** A user has set the period that the queue had inherited. The earlier messages keep their longer periods. */
   confirmed: "confirmed",
   /** A user has set the period, and it applies to all messages. */
   chosen: "chosen",

@@ -236,10 +236,7 @@ function checkPosition(core: Core, page: QueuePage, position: number): string | 
     return "was enqueued in the future";
   if (page.enqueuedSecond(position) < page.oldestSecond)
     return "is older than its page's lower bound";
-  const isExempt = page.firstSequence + position < queue.retentionMark;
-  const second =
-    page.firstSequence < queue.retentionMark ? page.enqueuedSecond(position) : page.oldestSecond;
-  if (!isExempt && second < queue.oldestSecond) return "is older than its queue's lower bound";
+  if (page.oldestSecond < queue.oldestSecond) return "is older than its queue's lower bound";
   if ((page.flags(position) & FLAG_LEASE) === 0) return undefined;
   // An outbox message uses the lease words even if it was never received.
   if (state !== STATE.outbox && page.receiveCount(position) < 1)

@@ -68,6 +68,11 @@ test("letters that were spared stay through changes of partitions and attempts, 
   expect([13, 15, 800].map((days) => lettersAfter(bench, days))).toEqual([8, 4, 4]);
 });
 
+test("letters that were spared in any generation of partitions expire after their earlier period", async () => {
+  const bench = await withSparedLetters(30 * DAY_MS);
+  expect([13, 15, 29, 31].map((days) => lettersAfter(bench, days))).toEqual([8, 4, 4, 0]);
+});
+
 test("the retention that doctor advises also expires the letters that were spared", async () => {
   const bench = await withSparedLetters();
   const advice = must(NODE_CHECKS["dead_letters.large"], "the check").next;
@@ -77,12 +82,12 @@ test("the retention that doctor advises also expires the letters that were spare
 });
 
 /** Stores four letters before `q.dead` inherits 14 days and four afterwards, in three generations of partitions. */
-async function withSparedLetters(): Promise<JobBench> {
+async function withSparedLetters(retentionMs = 0): Promise<JobBench> {
   const bench = new JobBench();
   const failTwo = async (): Promise<void> => {
     for (const body of ["a", "b"]) await bench.deadLetter("q", body);
   };
-  await bench.create("q", OWNER);
+  await bench.create("q", { ...OWNER, retentionMs });
   await failTwo();
   await bench.set("q.dead", { partitions: 3 });
   await failTwo();

@@ -4,7 +4,14 @@
  */
 import type { MessageStatus } from "../../history/event.ts";
 import type { Moment } from "../model.ts";
-import { endLease, isRedelivered, type Message, type Queue, setState } from "../model.ts";
+import {
+  endLease,
+  isRedelivered,
+  type Message,
+  type Queue,
+  retentionMsOf,
+  setState,
+} from "../model.ts";
 import type { RetryPolicy } from "./job-attributes.ts";
 import { PLAIN_JOB } from "./job-model.ts";
 import { receivableAt, wakeGroups } from "./limits.ts";
@@ -244,8 +251,7 @@ export function isFresh(message: Message): boolean {
 /** Whether the message's retention period ends by the cluster time `time`. */
 export function outlivesRetention(rules: JobRulesDeps, message: Message, time: number): boolean {
   if (!rules.isUnderRetention(message)) return false;
-  const { queue, enqueuedSecond } = message;
-  return time >= (enqueuedSecond + Math.ceil(queue.number("retentionMs") / 1_000)) * 1_000;
+  return time >= (message.enqueuedSecond + Math.ceil(retentionMsOf(message) / 1_000)) * 1_000;
 }
 
 /** Makes the message's retention period start at the cluster time `dueAt`. */
