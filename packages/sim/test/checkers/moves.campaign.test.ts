@@ -52,7 +52,7 @@ describe("audited-moves", () => {
     const run = started();
     run.applyAt(1, entryAt(3, 600, []), entryAt(3, 500, []));
     expect(run.end(new History())[0]).toBe(
-      "at index 3 node 1 reports a task of queue 1 as running, moved 1 of 3; expected running, 0 of 3",
+      "at index 3 node 1 reports a task of queue 1 as running, moved 1 of 3, left []; expected running, 0 of 3, left []",
     );
   });
 

@@ -145,7 +145,9 @@ test("a queue that grows through failures is capped", () => {
   bench.fill();
   for (let round = 0; round < 9; round++) {
     const { sequences, tokens } = grantOf(bench.call(receiveOf(QUEUE)));
-    const release = { ms: 0, usesRetryPolicy: false, holdGroupMs: 0, failure: "x".repeat(100) };
+    // The reasons differ in every character, because equal ones would be packed into a few bytes.
+    const failure = String(round).repeat(200);
+    const release = { ms: 0, usesRetryPolicy: false, holdGroupMs: 0, failure };
     const leases = Array.from(sequences, (number, i) => {
       return { sequence: sequence(number), token: fencingToken(tokens[i] ?? 0), ...release };
     });
