@@ -7,11 +7,13 @@ import { cancelMoveRequest, findRequest, startMoveRequest } from "./admin-reques
 import type { KnownQueue, Request } from "./commands.ts";
 import { partitionOf } from "./commands.ts";
 import type { Client, WorkloadContext } from "./context.ts";
-import { drawRedrivePlan } from "./redrive-plans.ts";
+import { completeRedrivePlan, drawRedrivePlan, type Route } from "./redrive-plans.ts";
 
 interface TaskChoices {
   readonly destination?: KnownQueue | undefined;
   readonly taskId?: Uint8Array;
+  /** Gives each source its route. Without it, the task has a random plan or none. */
+  readonly routeOf?: (source: number) => Route;
 }
 
 /** Rates in messages per second. 0 means that no rate is specified. */
@@ -54,7 +56,7 @@ export class Mover {
   start(
     queue: KnownQueue,
     done: () => void,
-    { destination, taskId = this.#drawTaskId() }: TaskChoices = {},
+    { destination, routeOf, taskId = this.#drawTaskId() }: TaskChoices = {},
   ): void {
     const { random, ids } = this.#client;
     this.#started = { queue, taskId };
@@ -62,7 +64,9 @@ export class Mover {
     const options = { taskId, destination, perSecond: rate === 0 ? undefined : rate };
     const id = ids.next();
     const start = (holder: KnownQueue, count: number): Request => {
-      const plan = drawRedrivePlan(this.#context, random, holder, destination);
+      const plan = routeOf
+        ? completeRedrivePlan(this.#context, holder, routeOf)
+        : drawRedrivePlan(this.#context, random, holder, destination);
       const shares = count > 1 ? count : undefined;
       return startMoveRequest(holder, { plan, shares, ...options }, id);
     };

@@ -4,13 +4,14 @@
  * delete a source and limit the length of a source before it redrives. No other client knows these queues, so the round
  * ends by deleting them.
  */
-import { DEFAULT_ATTRIBUTES, firstLevelWith } from "@kqueuey/queue";
+import { DEFAULT_ATTRIBUTES, firstLevelWith, queueId } from "@kqueuey/queue";
 import { setRequest } from "./admin-requests.ts";
 import { type KnownQueue, receiveRequest } from "./commands.ts";
 import type { Client, WorkloadContext } from "./context.ts";
 import { createQueue, deleteQueue, kindOf } from "./create-queue.ts";
 import { drawFifo } from "./fifo-plan.ts";
 import { Mover } from "./mover.ts";
+import type { Route } from "./redrive-plans.ts";
 import { Sender } from "./sender.ts";
 
 type Action = (done: () => void) => void;
@@ -24,12 +25,14 @@ const FIFO_GROUPS = 2;
 const FIFO_SENDS = 3;
 /** How long a message of the dead-letter queue stays in flight. Its FIFO group waits for that time. */
 const HOLD_MS = 400;
+/** The lease of the last round outlasts its redrive, which therefore has to report the letter. */
+const LAST_HOLD_MS = 2_000;
 /** The time for the dead letters to reach another Raft group. */
 const ARRIVAL_MS = 100;
 /** The longest time that a redrive gets before its full source gets room, and again before its queues are deleted. */
 const REDRIVE_MS_MAX = 750;
 
-/** Runs rounds until the workload stops sending. */
+/** Runs rounds until the workload stops sending, and then a last one. */
 export class Redriver {
   readonly sender: Sender;
   readonly #context: WorkloadContext;
@@ -45,14 +48,16 @@ export class Redriver {
   }
 
   run(): void {
-    this.#context.keepActing(this.#client, (done) => {
+    const context = this.#context;
+    context.keepActing(this.#client, (done) => {
       const { random } = this.#client;
       const kind = random.chance(1, 3)
         ? { fifo: { ...drawFifo(random), groups: FIFO_GROUPS } }
         : {};
+      const endRound = (): void => (context.isSending ? done() : this.#runLastRound(done));
       this.#create(kind, undefined, (store) => {
-        if (store === undefined) done();
-        else this.#runRound(store, done);
+        if (store === undefined) endRound();
+        else this.#runRound(store, endRound);
       });
     });
   }
@@ -61,21 +66,8 @@ export class Redriver {
     const context = this.#context;
     const { random } = this.#client;
     const sources: KnownQueue[] = [];
-    const addSource: Action = (next) =>
-      this.#create(store.fifo ? { fifo: store.fifo } : {}, store, (source) => {
-        if (source === undefined) return next();
-        sources.push(source);
-        // A lease of 0 ms ends at once. A FIFO queue dead-letters the message only in the following receive.
-        const receive = this.#receive(source, 0);
-        const send: Action = (sent) => this.sender.send(source, sent);
-        const sends = new Array<Action>(store.fifo ? FIFO_SENDS : 1).fill(send);
-        inTurn([...sends, receive, receive], next);
-      });
-    const deleteSource: Action = (next) => {
-      const source = sources.shift();
-      if (source === undefined) next();
-      else deleteQueue(context, this.#client, source, next);
-    };
+    const addSource = this.#addSource(store, sources);
+    const deleteSource = this.#deleteSource(sources);
     const sendLive: Action = (next) => this.sender.send(store, next);
     const wait: Action = (next) => context.later(random.between(ARRIVAL_MS, REDRIVE_MS_MAX), next);
     const level = context.cluster.leadingReplica()?.machine.level ?? 0;
@@ -102,6 +94,65 @@ export class Redriver {
       ],
       done,
     );
+  }
+
+  /**
+   * Redrives a standard queue that has a letter in flight and the letters of two deleted sources, of which the plan
+   * knows only one to be deleted. A run has time for only one or two random rounds, and they leave such letters so
+   * rarely that a campaign could otherwise miss a reason.
+   */
+  #runLastRound(done: () => void): void {
+    const context = this.#context;
+    const kept: KnownQueue[] = [];
+    const deleted: KnownQueue[] = [];
+    let knownAsDeleted: number | undefined;
+    const routeOf = (source: number): Route =>
+      source === knownAsDeleted ? "source-deleted" : queueId(source);
+    this.#create({}, undefined, (store) => {
+      if (store === undefined) return done();
+      inTurn(
+        [
+          this.#addSource(store, kept),
+          this.#addSource(store, deleted),
+          this.#addSource(store, deleted),
+          (next) => {
+            knownAsDeleted = deleted[0]?.id;
+            context.later(ARRIVAL_MS, next);
+          },
+          this.#receive(store, LAST_HOLD_MS),
+          this.#deleteSource(deleted),
+          this.#deleteSource(deleted),
+          (next) => this.#mover.start(store, next, { routeOf }),
+          (next) => context.later(REDRIVE_MS_MAX, next),
+          this.#deleteSource(kept),
+          (next) => deleteQueue(context, this.#client, store, next),
+        ],
+        done,
+      );
+    });
+  }
+
+  /** Creates a source of `store`, appends it to `sources`, and turns its messages into dead letters. */
+  #addSource(store: KnownQueue, sources: KnownQueue[]): Action {
+    return (next) =>
+      this.#create(store.fifo ? { fifo: store.fifo } : {}, store, (source) => {
+        if (source === undefined) return next();
+        sources.push(source);
+        // A lease of 0 ms ends at once. A FIFO queue dead-letters the message only in the following receive.
+        const receive = this.#receive(source, 0);
+        const send: Action = (sent) => this.sender.send(source, sent);
+        const sends = new Array<Action>(store.fifo ? FIFO_SENDS : 1).fill(send);
+        inTurn([...sends, receive, receive], next);
+      });
+  }
+
+  /** Deletes the first of `sources`, if there is one. */
+  #deleteSource(sources: KnownQueue[]): Action {
+    return (next) => {
+      const source = sources.shift();
+      if (source === undefined) next();
+      else deleteQueue(this.#context, this.#client, source, next);
+    };
   }
 
   /** Calls `done` with undefined if it is unknown whether the queue was created. */
