@@ -25,6 +25,8 @@ interface RestrictedClients {
 /** A run has at least this many rounds, even if its faults leave time for fewer. */
 const ROUNDS_MIN = 4;
 const PAUSE_MS = 300;
+/** The last round holds this many messages, so that a dead letter is among them although live messages are older. */
+const LAST_HELD_MESSAGES = 10;
 
 /** Runs the rounds, and reports to `findings`. */
 export class LetterApplication {
@@ -68,6 +70,7 @@ export class LetterApplication {
         await this.#runRound(isRunning);
         await stack.sleep(PAUSE_MS);
       }
+      await this.#runLastRound();
     } catch (error) {
       if (!(error instanceof Divergence)) this.#reportFailedCall(error);
     }
@@ -104,6 +107,31 @@ export class LetterApplication {
       context.count("lettersThatDiedAgain");
   }
 
+  /**
+   * Redrives the store with every obstacle that the run's settings allow: letters in flight, a forbidden copy and a
+   * full source. The random rounds meet each of them so rarely that a campaign could otherwise miss one.
+   */
+  async #runLastRound(): Promise<void> {
+    const context = this.#context;
+    const traffic = this.#traffic;
+    await traffic.failMessages("beta");
+    await traffic.holdMessages(LAST_HELD_MESSAGES);
+    await traffic.failMessages("alpha");
+    await traffic.publish("events");
+    await traffic.failMessages("beta");
+    const store = context.nameOf("store");
+    const caller = this.#clerk() ?? { client: context.client };
+    const counted = await this.#actions.count(caller, { named: store, store });
+    if (context.plan.partitions === 1) await this.#actions.redrivePastFullSource(counted);
+    else await this.#actions.redrive(counted, undefined);
+  }
+
+  /** Returns the caller who has no rights on `alpha`, if the cluster is secured. */
+  #clerk(): Caller | undefined {
+    const client = this.#restricted?.clerk;
+    return client && { client, hidden: this.#context.nameOf("alpha") };
+  }
+
   #causeEvent(): Promise<void> {
     const { random } = this.#context;
     const traffic = this.#traffic;
@@ -114,7 +142,7 @@ export class LetterApplication {
       () => traffic.publish("events"),
       () => traffic.publish("news"),
       () => traffic.recreateSource(),
-      () => traffic.holdMessage(),
+      () => traffic.holdMessages(1),
       () => traffic.repartitionStore(),
     ])();
   }
@@ -125,9 +153,8 @@ export class LetterApplication {
     const { random, client } = context;
     const store = context.nameOf("store");
     const whole: Target = { named: random.pick([store, { store }]), store };
-    const clerk = this.#restricted?.clerk;
-    if (clerk !== undefined && random.chance(1, 3))
-      return this.#actions.count({ client: clerk, hidden: context.nameOf("alpha") }, whole);
+    const clerk = this.#clerk();
+    if (clerk !== undefined && random.chance(1, 3)) return this.#actions.count(clerk, whole);
     const caller: Caller = { client };
     if (random.chance(1, 2)) return this.#actions.count(caller, whole);
     const role = random.pick(SOURCES);

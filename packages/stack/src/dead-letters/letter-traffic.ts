@@ -118,11 +118,11 @@ export class LetterTraffic {
       if (stay.owner === owner) context.ledger.move(stay, stay.queue);
   }
 
-  /** Receives a message from the store, and keeps it. A FIFO redrive would wait for that message for ever. */
-  async holdMessage(): Promise<void> {
+  /** Receives messages from the store, and keeps them. A FIFO redrive would wait for those messages for ever. */
+  async holdMessages(maxMessages: number): Promise<void> {
     const context = this.#context;
     if (context.plan.isFifo) return;
-    const options = { maxMessages: 1, waitMs: 0, visibilityTimeoutMs: HOLD_MS };
+    const options = { maxMessages, waitMs: 0, visibilityTimeoutMs: HOLD_MS };
     await context.client.queue(context.nameOf("store")).receive(options);
   }
 

@@ -168,10 +168,14 @@ export function withFanIn(plan: StackPlan): StackPlan {
   return { ...plan, fanIn, sizes: { ...plan.sizes, walSegmentBytes } };
 }
 
-/** Adds the dead-letter application to a tenth of the seeds, which have neither a shortage nor low caps. */
+/**
+ * Adds the dead-letter application to a tenth of the seeds, which have neither a shortage nor low caps. One in five of
+ * them is always secured, so that no campaign lacks the checks of restricted keys by chance.
+ */
 export function withLetters(plan: StackPlan): StackPlan {
   if (plan.seed % 10 !== 9) return plan;
-  return { ...plan, letters: drawLetters(plan.seed) };
+  const secured = plan.secured || plan.seed % 50 === 49;
+  return { ...plan, secured, letters: drawLetters(plan.seed) };
 }
 
 /** Adds the corrected imports to some even seeds, whose nodes have enough memory to keep every key. */
