@@ -106,7 +106,7 @@ function describeStall({ taskId, command, selected }: StartedTask): string {
   const causes =
     "the task is making no progress: it waits while a destination is full, which `kqueuey doctor` shows, and while a dead letter in a FIFO queue is in flight or delayed\n";
   if ((selected?.sources.length ?? 0) < 2) return causes;
-  return `${causes}until \`kqueuey cluster upgrade\`, the letters of the other sources wait too: run \`${command} --cancel ${taskId}\`, and then \`kqueuey dlq redrive --source QUEUE\` for each other source\n`;
+  return `${causes}if the cluster is below feature level 11, the letters of the other sources wait too: in that case, run \`${command} --cancel ${taskId}\`, and then \`kqueuey dlq redrive --source QUEUE\` for each other source\n`;
 }
 
 async function untilEnded(
