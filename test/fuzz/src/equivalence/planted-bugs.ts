@@ -123,7 +123,7 @@ export const PLANTED_BUGS: readonly EquivalenceBug[] = [
       },
     ],
     focus: "send",
-    seed: 291,
+    seed: 13,
     needsFailure: true,
   },
 ];
