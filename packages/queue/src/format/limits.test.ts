@@ -56,6 +56,8 @@ it("the limits equal those of every released version", () => {
     MOVE_STEP_MS: 100,
     MOVE_CREDIT_MS: 200,
     MOVE_DURATION_MS_MAX: 36 * HOUR,
+    POSTPONED_DESTINATIONS_MAX: 128,
+    HELD_GROUPS_MAX: 1_024,
     FIFO_GROUPS_MAX: 2 ** 24 - 1,
     FAIR_IN_FLIGHT_MIN: 5,
     FAIR_IN_FLIGHT_MIN_WITHOUT_TURNS: 30,
