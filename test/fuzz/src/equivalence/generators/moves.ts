@@ -101,7 +101,7 @@ export async function inOwnRound<Task, Result>(
 /**
  * Handles the slots that have dead letters from several queues. The first to arrive takes such a slot, and a standard
  * queue has no order, so a task would have two correct results. The dead letters that return to their own queues are
- * therefore redriven first, one at a time. slots-across-queues.campaign.test.ts lets one task move both kinds.
+ * therefore redriven first, one at a time. slots-across-queues.extended.test.ts lets one task move both kinds.
  */
 export async function fillContestedSlots(caller: Caller, move: Move): Promise<void> {
   if (move.sharesSlots !== true) return;
