@@ -163,6 +163,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
     summary:
       "Findings, GetQueueHealth, the failed messages of a queue, " +
       "selections and exact counts of dead letters, what a move task has left, " +
-      "and whether a managed queue has its own retention.",
+      "whether a managed queue has its own retention, costs, " +
+      "pauses and limits of single message groups, and cancellation by group.",
   },
 ];
