@@ -4,7 +4,12 @@ import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import type { StoredMessage } from "../format/commands/outcome.ts";
 import { KEY_WORDS, keyText, readKey } from "../format/keys.ts";
 import type { Detail } from "../format/messages/job-record.ts";
-import { decodeFlag, type GroupOverride, type Limit } from "../format/queues/job-attributes.ts";
+import {
+  decodeFlag,
+  type GroupOverride,
+  type Limit,
+  type NamedGroup,
+} from "../format/queues/job-attributes.ts";
 import type { WaitingParents } from "./fan-in/waiting-parents.ts";
 import type { GroupBucket } from "./limits/group-bucket.ts";
 import { decodeGroupBucket } from "./limits/group-bucket.ts";
@@ -86,6 +91,8 @@ export class QueueJobs {
   parents: WaitingParents | undefined = undefined;
   #overrides: readonly GroupOverride[] | undefined = undefined;
   #limits: Map<string, Limit> = new Map();
+  #pausedGroups: readonly NamedGroup[] | undefined = undefined;
+  #pausedKeys: ReadonlySet<string> | undefined = undefined;
 
   constructor(deps: JobDeps, queueId: number) {
     const timers = new QueueBound(deps.jobs.timers, queueId);
@@ -126,15 +133,19 @@ export class QueueJobs {
   /** Returns the limit that `overrides` has for the group with this `keyText`. */
   overrideOf(overrides: readonly GroupOverride[], group: string): Limit | undefined {
     if (overrides !== this.#overrides) {
-      const words = new Uint32Array(KEY_WORDS);
       this.#overrides = overrides;
-      this.#limits = new Map();
-      for (const { key, limit } of overrides) {
-        readKey(key, 0, words);
-        this.#limits.set(keyText(words), limit);
-      }
+      this.#limits = new Map(overrides.map((each) => [keyTextOf(each), each.limit]));
     }
     return this.#limits.get(group);
+  }
+
+  /** Whether `pausedGroups` has the group with this `keyText`. */
+  isAmong(pausedGroups: readonly NamedGroup[], group: string): boolean {
+    if (pausedGroups !== this.#pausedGroups) {
+      this.#pausedGroups = pausedGroups;
+      this.#pausedKeys = new Set(pausedGroups.map(keyTextOf));
+    }
+    return this.#pausedKeys?.has(group) === true;
   }
 
   *units(): Iterable<Unit> {
@@ -189,6 +200,13 @@ export class QueueJobs {
       if (!schedule.progress.isPaused) this.ticks.set(schedule, schedule.progress.nextTickMs);
     }
   }
+}
+
+const words = new Uint32Array(KEY_WORDS);
+
+function keyTextOf({ key }: NamedGroup): string {
+  readKey(key, 0, words);
+  return keyText(words);
 }
 
 function hasLowerKey<Key extends number | string>(a: { key: Key }, b: { key: Key }): boolean {

@@ -6,7 +6,7 @@ import {
   wasCancelledBefore,
 } from "../apply/dedup/cancelled-keys.ts";
 import { importsOfKey } from "../apply/dedup/imported-keys.ts";
-import { isNearLimit, queueAllowance } from "../apply/limits/delivery-limits.ts";
+import { isNearLimit, limitsGroups, queueAllowance } from "../apply/limits/delivery-limits.ts";
 import { findOccupant, newestInSlot } from "../apply/messages/slot-precedence.ts";
 import { resultKeyOf } from "../apply/results/results.ts";
 import { exceedsHardLimits } from "../apply/sends/store-message.ts";
@@ -101,11 +101,11 @@ export class JobsView {
     };
   }
 
-  /** Whether a limit may keep a new message of the queue from being leased at once. */
+  /** Whether a limit or a paused group may keep a new message of the queue from being leased at once. */
   isLimited(queueId: QueueId): boolean {
     const queue = this.#core.queues.get(queueId);
     if (queue?.jobs === undefined) return false;
-    return hasLimits(queue.attributes.jobs) || queue.jobs.buckets.size > 0;
+    return hasLimits(queue.attributes.jobs) || limitsGroups(queue);
   }
 
   /** Whether any message group can be at its concurrency limit, or has a hold or a token bucket that is not full. */

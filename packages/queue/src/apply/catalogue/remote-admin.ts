@@ -4,9 +4,15 @@
  * again, only when the data group has confirmed the creation or deletion.
  */
 
+import { must } from "@kqueuey/base";
 import type { RemoteQueue } from "../../format/catalogue/remote-queue.ts";
 import { PAUSE_FLAG } from "../../format/commands/command.ts";
 import type { QueueId } from "../../format/ids.ts";
+import {
+  changeGroups,
+  changesLimits,
+  readChangeGroups,
+} from "../../format/limits/change-groups-command.ts";
 import { changeAttributes, type QueueAttributes } from "../../format/queues/attributes.ts";
 import { isTopicName } from "../../format/queues/topic-names.ts";
 import type { CatalogueRecord } from "../../state/catalogue/catalogue.ts";
@@ -32,6 +38,7 @@ export function applyToRemoteQueue(core: Core, call: Call): boolean {
   else if (kind === "confirmQueue" || kind === "forgetQueue") reject(core, call, "wrong-state");
   else if (remote === undefined || state === "deleting") reject(core, call, "queue-not-found");
   else if (kind === "setQueue") update(core, call, record, remote);
+  else if (kind === "changeGroups") updateGroups(core, call, record, remote);
   else purge(core, call, record, remote);
   return true;
 }
@@ -102,8 +109,26 @@ function update(core: Core, call: Call, record: CatalogueRecord, remote: RemoteQ
       ? { modifiedAtMs: core.wall }
       : { pausedAtMs: isPaused ? core.wall : undefined };
   const definition = { ...before, attributes, extra, tags, ...time };
-  const next = { ...remote, definition, version: remote.version + 1 };
-  const change = { before: before.attributes, after: attributes };
+  redefine(core, call, record, { ...remote, definition, version: remote.version + 1 });
+}
+
+/** A command that changes nothing raises the version too, so that its reply waits for every partition. */
+function updateGroups(core: Core, call: Call, record: CatalogueRecord, remote: RemoteQueue): void {
+  const changes = readChangeGroups(call.reader());
+  const attributes = changeGroups(remote.definition.attributes, changes);
+  if (attributes === undefined) {
+    reject(core, call, "limit-reached");
+    return;
+  }
+  const time = changesLimits(changes) && { modifiedAtMs: core.wall };
+  const definition = { ...remote.definition, attributes, ...time };
+  redefine(core, call, record, { ...remote, definition, version: remote.version + 1 });
+}
+
+/** Stores a changed definition, unless it has a limit that conflicts with the queue's partitions. */
+function redefine(core: Core, call: Call, record: CatalogueRecord, next: RemoteQueue): void {
+  const before = must(record.remote, "a remote queue").definition.attributes;
+  const change = { before, after: next.definition.attributes };
   if (addsConflictingLimit(core, record.partitions ?? [], change))
     reject(core, call, "not-as-expected");
   else store(core, call, record, next);

@@ -35,7 +35,13 @@ import { applyLimitMemory } from "../limits/limit-memory.ts";
 import { applyReportRoom } from "../moves/destination-room.ts";
 import { applyCancelMove, applyStartMove } from "../moves/move.ts";
 import { applyHoldGroups } from "../partitions/group-holds.ts";
-import { applyCreate, applyDelete, applyPurge, applySet } from "../queues/queues.ts";
+import {
+  applyChangeGroups,
+  applyCreate,
+  applyDelete,
+  applyPurge,
+  applySet,
+} from "../queues/queues.ts";
 import { applySyncQueue } from "../queues/sync-queue.ts";
 import { applyReceive } from "../receives/receive.ts";
 import { applyAdoptSchedules, applyDropSchedules } from "../schedules/handover.ts";
@@ -77,6 +83,7 @@ const APPLY: Readonly<Record<CommandKind, Apply>> = {
   reserveQueue: applyReserve,
   createQueue: withInheritance(remoteOrLocal(applyCreate)),
   setQueue: withInheritance(remoteOrLocal(applySet)),
+  changeGroups: remoteOrLocal(applyChangeGroups),
   purgeQueue: remoteOrLocal(applyPurge),
   confirmQueue: remoteOrLocal(applyCatalogueStep),
   markDeleting: remoteOrLocal(applyCatalogueStep),

@@ -24,7 +24,7 @@ const PREFETCH_MAX = 1_000;
 /** The limit that keeps a ready message from being leased. */
 export interface Restriction {
   readonly reason: (typeof RESTRICTIONS)[number];
-  /** The cluster time at which it ends. Undefined if it ends with a lease. */
+  /** The cluster time at which it ends. Undefined if it ends with a lease, or when the group is resumed. */
   readonly untilMs: number | undefined;
 }
 
@@ -35,6 +35,7 @@ export const RESTRICTIONS = [
   "group-rate",
   "group-in-flight",
   "group-held",
+  "group-paused",
 ] as const;
 
 /** Returns how many leases the queue's own limit allows now, while `inFlight` messages are leased. */
@@ -77,11 +78,17 @@ export function wakeAtNextToken(core: Core, queue: QueueState): void {
   if (time > core.now) setWakeup(queue.jobs, WHOLE_QUEUE, time);
 }
 
-/** Whether any message group of the queue may be limited or held. */
+/** Whether any message group of the queue may be limited, held or paused. */
 export function limitsGroups({ jobs, attributes }: QueueState): boolean {
   if (jobs === undefined) return false;
   const limits = attributes.jobs?.groupLimit ?? attributes.jobs?.groupOverrides;
-  return limits !== undefined || jobs.buckets.size > 0;
+  return (limits ?? attributes.jobs?.pausedGroups) !== undefined || jobs.buckets.size > 0;
+}
+
+/** Whether the message group with this `keyText` is paused. */
+export function isGroupPaused({ jobs, attributes }: QueueState, key: string): boolean {
+  const paused = attributes.jobs?.pausedGroups;
+  return paused !== undefined && jobs?.isAmong(paused, key) === true;
 }
 
 /** Returns the limit of a message group, if it has one. */
@@ -109,6 +116,7 @@ export function groupRestriction(
   group: number,
 ): Restriction | undefined {
   const key = keyOf(queue, group);
+  if (isGroupPaused(queue, key)) return { reason: "group-paused", untilMs: undefined };
   const limit = limitOfKey(queue, key);
   const bucket = queue.jobs?.buckets.get(key);
   if (bucket !== undefined) {
@@ -122,11 +130,11 @@ export function groupRestriction(
   return isBusy ? { reason: "group-in-flight", untilMs: undefined } : undefined;
 }
 
-/** Returns how many leases the limit and the hold of a message group allow at the cluster time `now`. */
+/** Returns how many leases the limit, hold and pause of a message group allow at the cluster time `now`. */
 export function groupAllowance(queue: QueueState, group: number, now: number): number {
   const key = keyOf(queue, group);
   const bucket = queue.jobs?.buckets.get(key);
-  if (bucket !== undefined && bucket.heldUntil > now) return 0;
+  if (isGroupPaused(queue, key) || (bucket !== undefined && bucket.heldUntil > now)) return 0;
   const { inFlight = 0, rate } = limitOfKey(queue, key) ?? {};
   const leased = queue.fair?.inFlight(group) ?? 0;
   const free = inFlight === 0 ? Number.POSITIVE_INFINITY : inFlight - leased;

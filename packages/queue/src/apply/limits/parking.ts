@@ -1,5 +1,5 @@
 /**
- * Parks the message groups that are at their limit, and brings them back. A parked group leaves the order in which
+ * Parks the message groups that are paused or at their limit, and brings them back. A parked group leaves the order in which
  * groups are served, and its messages are not touched. Every receive still checks the limit of the group that it takes
  * from, so a group may be parked late or return early.
  *
@@ -71,7 +71,7 @@ function park(core: Core, queue: QueueState, group: number, restriction: Restric
   if (queue.fifo !== undefined && queue.fifo.groups.ticket(group) > 0)
     queue.fifo.groups.leaveRound(group);
   setTimer(core, queue, group, restriction);
-  countEvent(queue, "limited");
+  if (restriction.reason !== "group-paused") countEvent(queue, "limited");
 }
 
 function setTimer(core: Core, queue: QueueState, group: number, { untilMs }: Restriction): void {
@@ -145,15 +145,25 @@ export function afterLimitsChanged(core: Core, queue: QueueState, before: JobAtt
   wakeGroups(core, queue, Number.POSITIVE_INFINITY);
   if (core.rules.replicatesParking) reviewChangedGroups(core, queue, before);
   else for (const group of queue.fair?.parked ?? []) queue.fair?.unpark(group);
+  parkPausedGroups(core, queue);
   core.wake(queue);
   wakeAtNextToken(core, queue);
+}
+
+/** Parks the paused groups that have ready messages, so that the counts of deliverable messages leave them out. */
+function parkPausedGroups(core: Core, queue: QueueState): void {
+  for (const { key } of queue.attributes.jobs?.pausedGroups ?? []) {
+    readKey(key, 0, overrideKey);
+    parkEarly(core, queue, queue.groups?.find(overrideKey) ?? 0);
+  }
 }
 
 function reviewChangedGroups(core: Core, queue: QueueState, before: JobAttributes): void {
   const { groups } = queue;
   if (groups === undefined || groups.parkedCount === 0) return;
   const { groupLimit, groupOverrides = [] } = queue.attributes.jobs ?? {};
-  for (const { key } of [...(before.groupOverrides ?? []), ...groupOverrides]) {
+  const named = [before.groupOverrides ?? [], groupOverrides, before.pausedGroups ?? []];
+  for (const { key } of named.flat()) {
     readKey(key, 0, overrideKey);
     const group = groups.find(overrideKey);
     if (group > 0 && groups.parkedUntil(group) > 0) review(core, queue, group);

@@ -95,6 +95,7 @@ export const COMMAND = {
   reportChildren: 126,
   clearReports: 127,
   completeBatch: 128,
+  changeGroups: 129,
 } as const;
 
 /** The name of a command. */

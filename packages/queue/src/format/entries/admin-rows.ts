@@ -3,6 +3,7 @@
 import { decodeSyncQueue } from "../catalogue/sync-commands.ts";
 import { END_FREEZE_BYTES, FREEZE_BYTES } from "../cluster/freeze-commands.ts";
 import { readRecoverGroup } from "../cluster/recover-command.ts";
+import { readChangeGroups } from "../limits/change-groups-command.ts";
 import { readDrainStep, readPartitionQueue } from "../partitions/partition-commands.ts";
 import {
   walkConfirmSync,
@@ -30,6 +31,7 @@ export const ADMIN_ROWS: CommandRows<
   | "reserveQueue"
   | "createQueue"
   | "setQueue"
+  | "changeGroups"
   | "purgeQueue"
   | "confirmQueue"
   | "markDeleting"
@@ -64,6 +66,13 @@ export const ADMIN_ROWS: CommandRows<
     version: updateVersion,
     target: "catalogue",
     walk: walkSetQueue,
+    bodies: "none",
+    replay: "done",
+  },
+  changeGroups: {
+    version: 12,
+    target: "catalogue",
+    walk: one(readChangeGroups),
     bodies: "none",
     replay: "done",
   },

@@ -102,9 +102,11 @@ export function updateVersion(command: Uint8Array, fields: number): number {
 export function syncVersion(command: Uint8Array, fields: number): number {
   const { queue, isRetirement } = decodeSyncQueue(new ByteReader(command, fields));
   if (queue !== undefined && retentionOriginOf(queue.definition.extra) !== undefined) return 12;
-  if (queue?.partition?.keepsGroups === true || queue?.subscriptions !== undefined) return 7;
+  const version = attributesVersion(queue?.definition.attributes ?? {});
+  if (queue?.partition?.keepsGroups === true || queue?.subscriptions !== undefined)
+    return Math.max(version, 7);
   const isPartition = isRetirement === true || queue?.partition !== undefined;
-  return Math.max(attributesVersion(queue?.definition.attributes ?? {}), isPartition ? 5 : 4);
+  return Math.max(version, isPartition ? 5 : 4);
 }
 
 /** A `partitionQueue` needs version 7 if it has a flag that concerns job control. */

@@ -6,6 +6,7 @@ import {
   DELAY_MS_MAX,
   GROUP_OVERRIDES_MAX,
   LIMIT_COUNT_MAX,
+  PAUSED_GROUPS_MAX,
   RATE_PERIOD_MS_MAX,
   RETRY_DELAY_MS_MAX,
 } from "../limits.ts";
@@ -36,12 +37,16 @@ export interface Limit {
   readonly rate: Rate | undefined;
 }
 
-/** The limit of one message group, which replaces `groupLimit`. */
-export interface GroupOverride {
+/** A message group that the attributes of its queue name. */
+export interface NamedGroup {
   /** The message group id, stored for the API layer. */
   readonly group: string;
   /** The 16-byte hash of the message group id. */
   readonly key: Uint8Array;
+}
+
+/** The limit of one message group, which replaces `groupLimit`. */
+export interface GroupOverride extends NamedGroup {
   readonly limit: Limit;
 }
 
@@ -59,6 +64,8 @@ export interface JobAttributes {
   readonly strictPriority?: boolean;
   /** How long the records of finished messages are kept. */
   readonly historyMs?: number;
+  /** The message groups that get no leases. The API layer changes them only with `changeGroups`. */
+  readonly pausedGroups?: readonly NamedGroup[];
 }
 
 /**
@@ -74,6 +81,7 @@ const FIELD_LEVELS: Readonly<Record<keyof JobAttributes, number>> = {
   deadLetterExpired: 5,
   strictPriority: 5,
   historyMs: 6,
+  pausedGroups: 11,
 };
 const FIELDS = Object.keys(FIELD_LEVELS) as readonly (keyof JobAttributes)[];
 /** The level that introduced the mask itself. */
@@ -87,7 +95,7 @@ export function changeJobAttributes(
   changes: JobAttributes | undefined,
 ): JobAttributes | undefined {
   const { retry, limit, groupLimit, groupOverrides, ...rest } = { ...current, ...changes };
-  const { maxMessages = 0, deadLetterExpired, strictPriority, historyMs = 0 } = rest;
+  const { maxMessages = 0, deadLetterExpired, strictPriority, historyMs = 0, pausedGroups } = rest;
   const changed: JobAttributes = {
     ...(retry !== undefined && retry.initialMs > 0 && { retry }),
     ...(limit !== undefined && isLimiting(limit) && { limit }),
@@ -97,6 +105,7 @@ export function changeJobAttributes(
     ...(deadLetterExpired === true && { deadLetterExpired }),
     ...(strictPriority === true && { strictPriority }),
     ...(historyMs > 0 && { historyMs }),
+    ...(pausedGroups !== undefined && pausedGroups.length > 0 && { pausedGroups }),
   };
   return Object.keys(changed).length === 0 ? undefined : changed;
 }
@@ -150,18 +159,26 @@ export function encodeJobAttributes(writer: ByteWriter, jobs: JobAttributes): vo
   if (jobs.limit !== undefined) encodeLimit(writer, jobs.limit);
   if (jobs.groupLimit !== undefined) encodeLimit(writer, jobs.groupLimit);
   if (jobs.groupOverrides !== undefined) writer.u16(jobs.groupOverrides.length);
-  for (const { group, key, limit } of jobs.groupOverrides ?? []) {
-    writer.text(group);
-    writer.raw(key);
-    encodeLimit(writer, limit);
+  for (const override of jobs.groupOverrides ?? []) {
+    encodeNamedGroup(writer, override);
+    encodeLimit(writer, override.limit);
   }
   if (jobs.maxMessages !== undefined) writer.u32(jobs.maxMessages);
   if (jobs.deadLetterExpired !== undefined) writer.u8(Number(jobs.deadLetterExpired));
   if (jobs.strictPriority !== undefined) writer.u8(Number(jobs.strictPriority));
   if (jobs.historyMs !== undefined) writer.u32(jobs.historyMs);
+  if (jobs.pausedGroups !== undefined) writer.u16(jobs.pausedGroups.length);
+  for (const paused of jobs.pausedGroups ?? []) encodeNamedGroup(writer, paused);
 }
 
-function encodeLimit(writer: ByteWriter, { inFlight, rate }: Limit): void {
+/** Appends the id and the key of a message group. */
+export function encodeNamedGroup(writer: ByteWriter, { group, key }: NamedGroup): void {
+  writer.text(group);
+  writer.raw(key);
+}
+
+/** Appends a limit. */
+export function encodeLimit(writer: ByteWriter, { inFlight, rate }: Limit): void {
   writer.u32(inFlight);
   writer.u32(rate?.count ?? 0);
   if (rate === undefined) return;
@@ -183,6 +200,7 @@ export function decodeJobAttributes(reader: ByteReader): JobAttributes {
     ...(has("deadLetterExpired") && { deadLetterExpired: decodeFlag(reader) }),
     ...(has("strictPriority") && { strictPriority: decodeFlag(reader) }),
     ...(has("historyMs") && { historyMs: reader.u32() }),
+    ...(has("pausedGroups") && { pausedGroups: decodePausedGroups(reader) }),
   };
 }
 
@@ -206,7 +224,8 @@ function decodeRetry(reader: ByteReader): RetryPolicy {
   return { initialMs, maxMs, factorPercent, jitterPercent };
 }
 
-function decodeLimit(reader: ByteReader): Limit {
+/** Decodes the output of `encodeLimit`. A value that is out of range fails the reader. */
+export function decodeLimit(reader: ByteReader): Limit {
   const [inFlight, count] = [reader.u32(), reader.u32()];
   if (inFlight > LIMIT_COUNT_MAX || count > LIMIT_COUNT_MAX) reader.fail();
   if (count === 0) return { inFlight, rate: undefined };
@@ -219,9 +238,21 @@ function decodeLimit(reader: ByteReader): Limit {
 function decodeOverrides(reader: ByteReader): GroupOverride[] {
   const count = reader.u16();
   if (count > GROUP_OVERRIDES_MAX) reader.fail();
-  return Array.from({ length: reader.ok ? count : 0 }, () => {
-    const group = reader.text();
-    if (group.length > GROUP_ID_LENGTH_MAX) reader.fail();
-    return { group, key: Uint8Array.from(reader.raw(KEY_BYTES)), limit: decodeLimit(reader) };
-  });
+  return Array.from({ length: reader.ok ? count : 0 }, () => ({
+    ...decodeNamedGroup(reader),
+    limit: decodeLimit(reader),
+  }));
+}
+
+function decodePausedGroups(reader: ByteReader): NamedGroup[] {
+  const count = reader.u16();
+  if (count > PAUSED_GROUPS_MAX) reader.fail();
+  return Array.from({ length: reader.ok ? count : 0 }, () => decodeNamedGroup(reader));
+}
+
+/** Decodes the output of `encodeNamedGroup`. An id that is too long fails the reader. */
+export function decodeNamedGroup(reader: ByteReader): NamedGroup {
+  const group = reader.text();
+  if (group.length > GROUP_ID_LENGTH_MAX) reader.fail();
+  return { group, key: Uint8Array.from(reader.raw(KEY_BYTES)) };
 }

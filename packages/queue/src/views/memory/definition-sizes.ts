@@ -3,6 +3,11 @@
 import { ByteReader } from "@kqueuey/base";
 import { type CommandKind, fieldsOffset } from "../../format/commands/command.ts";
 import type { QueueId } from "../../format/ids.ts";
+import {
+  changeGroups,
+  changesLimits,
+  readChangeGroups,
+} from "../../format/limits/change-groups-command.ts";
 import { readPartitionQueue } from "../../format/partitions/partition-commands.ts";
 import {
   changeAttributes,
@@ -30,6 +35,7 @@ const BYTES = {
   topic: 1_500,
   text: 100,
   groupOverride: 500,
+  pausedGroup: 450,
 } as const;
 /** Settings may always grow to this size, so that an operator can add a policy or a filter on a full node. */
 const SMALL_SETTINGS_BYTES = 3_072;
@@ -82,19 +88,35 @@ export function growsDefinitions(
     return subscriptionBytes(settings) > Math.max(subscriptionBytes(known), SMALL_SETTINGS_BYTES);
   }
   const known = record.remote?.definition ?? core.queues.get(id);
-  if (kind !== "setQueue" || known === undefined) return false;
+  const changed = known && changedSettings(known, kind, reader);
+  if (known === undefined || changed === undefined) return false;
+  return settingsBytes(changed) > Math.max(settingsBytes(known), SMALL_SETTINGS_BYTES);
+}
+
+/** Returns the settings after a command that may be refused for their size. */
+function changedSettings(
+  known: Creation,
+  kind: CommandKind,
+  reader: ByteReader,
+): Creation | undefined {
+  if (kind === "changeGroups") {
+    const changes = readChangeGroups(reader);
+    // An operator must be able to pause a tenant on a full node, and the list of pauses is bounded.
+    const attributes = changesLimits(changes) ? changeGroups(known.attributes, changes) : undefined;
+    return attributes && { attributes, extra: known.extra, tags: known.tags };
+  }
+  if (kind !== "setQueue") return undefined;
   const attributes = changeAttributes(known.attributes, decodeAttributes(reader));
   const extra = changeTexts(known.extra, decodeTexts(reader)) ?? known.extra;
   const tags = changeTexts(known.tags, decodeTexts(reader)) ?? known.tags;
-  return (
-    settingsBytes({ attributes, extra, tags }) >
-    Math.max(settingsBytes(known), SMALL_SETTINGS_BYTES)
-  );
+  return { attributes, extra, tags };
 }
 
 function settingsBytes({ attributes, extra, tags }: Creation): number {
   const overrides = attributes.jobs?.groupOverrides?.length ?? 0;
-  return overrides * BYTES.groupOverride + textsBytes(extra) + textsBytes(tags);
+  const pauses = attributes.jobs?.pausedGroups?.length ?? 0;
+  const groupBytes = overrides * BYTES.groupOverride + pauses * BYTES.pausedGroup;
+  return groupBytes + textsBytes(extra) + textsBytes(tags);
 }
 
 function subscriptionBytes({ filter, extra }: SubscriptionSettings): number {

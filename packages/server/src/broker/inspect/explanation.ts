@@ -298,6 +298,8 @@ function describeRestriction(
       return `${subject} has reached its limit of messages in flight: deliveries continue when a worker finishes one`;
     case "group-held":
       return `a worker has put ${subject} on hold for ${formatRemaining(remainingMs)}`;
+    case "group-paused":
+      return `${subject} is paused: deliveries continue after \`kqueuey group resume\``;
   }
 }
 
