@@ -54,18 +54,32 @@ export function queueAllowance(
 /**
  * Whether workers must not prefetch, because a limit could soon take effect. A queue's own limit is far away while it
  * allows ten times as many leases as are in flight, and ten receives of the largest size. Prefetched messages then take
- * no capacity that another worker needs, and can add at most a tenth to a burst of handlers.
+ * no capacity that another worker needs, and can add at most a tenth to a burst of handlers. A rate in
+ * costs is never far away, because one message can empty its bucket.
  */
 export function isNearLimit(core: Core, queue: QueueState): boolean {
-  const { groupLimit, groupOverrides } = queue.attributes.jobs ?? {};
-  if ((groupLimit ?? groupOverrides) !== undefined) return true;
+  const { limit, groupLimit, groupOverrides } = queue.attributes.jobs ?? {};
+  if ((groupLimit ?? groupOverrides ?? limit?.rate?.unit) !== undefined) return true;
   return queueAllowance(core, queue) < HEADROOM_FACTOR * Math.max(queue.inFlight, PREFETCH_MAX);
 }
 
-/** Takes the tokens for the leases of one receive from the queue's bucket. The caller must have touched the queue. */
+/**
+ * Takes the cost of one lease from the queue's bucket if its rate is in costs, and returns whether the rate then allows
+ * another lease. The caller must have touched the queue.
+ */
+export function chargeCost(core: Core, queue: QueueState, cost: number): boolean {
+  const rate = queue.attributes.jobs?.limit?.rate;
+  if (rate?.unit === undefined) return true;
+  const { bucket } = jobsOf(core, queue);
+  takeTokens(bucket, rate, core.now, cost);
+  return nextTokenAt(bucket, rate) <= core.now;
+}
+
+/** Ends a receive that has granted leases, and charges them to a rate of deliveries. The queue must be touched. */
 export function chargeQueue(core: Core, queue: QueueState, leases: number): void {
   const rate = queue.attributes.jobs?.limit?.rate;
-  if (rate !== undefined) takeTokens(jobsOf(core, queue).bucket, rate, core.now, leases);
+  if (rate !== undefined && rate.unit === undefined)
+    takeTokens(jobsOf(core, queue).bucket, rate, core.now, leases);
   if (queueAllowance(core, queue) === 0 && queue.available > 0) countEvent(queue, "limited");
   wakeAtNextToken(core, queue);
 }
@@ -157,8 +171,8 @@ export function restrictionOf(
   return { reason: "queue-in-flight", untilMs: undefined };
 }
 
-/** Takes the token for one lease from the bucket of a message group. */
-export function chargeGroup(core: Core, queue: QueueState, group: number): void {
+/** Takes one token, or the cost of the leased message if the rate is in costs, from the bucket of a message group. */
+export function chargeGroup(core: Core, queue: QueueState, group: number, cost: number): void {
   if (!limitsGroups(queue)) return;
   const key = keyOf(queue, group);
   const rate = limitOfKey(queue, key)?.rate;
@@ -166,7 +180,7 @@ export function chargeGroup(core: Core, queue: QueueState, group: number): void 
   const jobs = jobsOf(core, queue);
   const bucket = openBucket(core, queue, key);
   if (bucket === undefined) return;
-  takeTokens(bucket, rate, core.now, 1);
+  takeTokens(bucket, rate, core.now, rate.unit === undefined ? 1 : cost);
   jobs.bucketTimers.set(bucket, bucket.idleAt);
 }
 

@@ -12,8 +12,9 @@
 
 import type { Key } from "../../format/keys.ts";
 import { KEY_WORDS, readKey } from "../../format/keys.ts";
-import type { JobAttributes, Limit } from "../../format/queues/job-attributes.ts";
+import { isSameRate, type JobAttributes, type Limit } from "../../format/queues/job-attributes.ts";
 import type { Core } from "../../state/core.ts";
+import { clearDebt } from "../../state/limits/rate-bucket.ts";
 import { UNTIL_LEASE_ENDS } from "../../state/order/group-table.ts";
 import { jobsOf, type QueueState } from "../../state/queue.ts";
 import { countEvent } from "../../state/statistics/job-events.ts";
@@ -140,8 +141,10 @@ export function wakeGroups(core: Core, queue: QueueState, time: number): void {
   for (const group of groups.sort((a, b) => a - b)) unpark(core, queue, group);
 }
 
-/** Applies new attributes to the parked groups of a queue that the caller has touched. */
+/** Applies new attributes to the debt and the parked groups of a queue that the caller has touched. */
 export function afterLimitsChanged(core: Core, queue: QueueState, before: JobAttributes): void {
+  if (!isSameRate(before.limit?.rate, queue.attributes.jobs?.limit?.rate))
+    clearDebt(jobsOf(core, queue).bucket, core.now);
   wakeGroups(core, queue, Number.POSITIVE_INFINITY);
   if (core.rules.replicatesParking) reviewChangedGroups(core, queue, before);
   else for (const group of queue.fair?.parked ?? []) queue.fair?.unpark(group);
@@ -174,8 +177,7 @@ function reviewChangedGroups(core: Core, queue: QueueState, before: JobAttribute
 }
 
 function isSameLimit(a: Limit | undefined, b: Limit | undefined): boolean {
-  const rateFields = ["count", "perMs", "burst"] as const;
-  return a?.inFlight === b?.inFlight && rateFields.every((f) => a?.rate?.[f] === b?.rate?.[f]);
+  return a?.inFlight === b?.inFlight && isSameRate(a?.rate, b?.rate);
 }
 
 /** Sets the timers of the groups that were parked when the checkpoint was taken. */

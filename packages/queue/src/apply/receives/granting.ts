@@ -9,7 +9,7 @@ import { FLAG_LEASE } from "../../state/pages/page-layout.ts";
 import type { QueuePage } from "../../state/queue.ts";
 import type { Call } from "../call.ts";
 import { expireMessage, isExhausted, moveToDeadLetterQueue } from "../dead-letters/dead-letter.ts";
-import { chargeGroup } from "../limits/delivery-limits.ts";
+import { chargeCost, chargeGroup } from "../limits/delivery-limits.ts";
 import { type ParkingAllowance, parkEarly } from "../limits/parking.ts";
 import { hasExpired } from "../messages/job-index.ts";
 import { detach, putLeased } from "../messages/state-transitions.ts";
@@ -71,7 +71,7 @@ export function grant(core: Core, page: QueuePage, position: number, leaseMs: nu
   // The history may have been turned off, and the previous receiver would then be left in place.
   if (page.receivers !== undefined) page.receivers[page.leaseRow(position)] = undefined;
   if (queue.jobs !== undefined && page.group(position) > 0)
-    chargeGroup(core, queue, page.group(position));
+    chargeGroup(core, queue, page.group(position), costOf(page, position));
   if (leaseMs > 0) putLeased(core, page, position, core.now + leaseMs);
   else page.setVisibleAt(position, core.now);
   if (queue.jobs !== undefined) parkEarly(core, queue, page.group(position));
@@ -109,7 +109,22 @@ export function takeReady(
   allowance.bytes -= bytes;
   grant(core, page, position, allowance.leaseMs);
   call.leased.add(page, position);
+  if (page.queue.jobs !== undefined) payForLease(core, page, position, allowance);
   return true;
+}
+
+/** Charges a new lease to its queue's rate if that is in costs, and ends the receive once no token is left. */
+export function payForLease(
+  core: Core,
+  page: QueuePage,
+  position: number,
+  allowance: Allowance,
+): void {
+  if (!chargeCost(core, page.queue, costOf(page, position))) allowance.messages = 0;
+}
+
+function costOf(page: QueuePage, position: number): number {
+  return page.jobs?.cost(position) ?? 1;
 }
 
 /**

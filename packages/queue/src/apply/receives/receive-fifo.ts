@@ -23,7 +23,14 @@ import { limitOfGroup, limitsGroups } from "../limits/delivery-limits.ts";
 import { skipIfLimited } from "../limits/parking.ts";
 import { hasExpired } from "../messages/job-index.ts";
 import { detach, putLeased } from "../messages/state-transitions.ts";
-import { type Allowance, type Grant, grant, hasToken, removeExpired } from "./granting.ts";
+import {
+  type Allowance,
+  type Grant,
+  grant,
+  hasToken,
+  payForLease,
+  removeExpired,
+} from "./granting.ts";
 
 /** Leases messages to the call, taking the message groups in round-robin order. */
 export function chooseFromGroups(
@@ -85,6 +92,7 @@ function chooseFrom(
     grant(core, page, position, allowance.leaseMs);
     page.clearFlag(position, FLAG_REISSUED);
     call.leased.add(page, position);
+    if (queue.jobs !== undefined) payForLease(core, page, position, allowance);
   }
   return true;
 }

@@ -261,6 +261,7 @@ function storeInFifo(core: Core, queue: QueueState, message: NewMessage, expecte
     keepResultMs: options.keepResultMs,
     owner: options.owner,
     place: options.place,
+    cost: options.cost,
   });
   enqueue(core, stored, job, sendTimeOf(core, message) + queue.attributes.delayMs);
   if (options.deduplicationKey !== undefined)

@@ -49,7 +49,7 @@ export function storeCopies(
   const measured = table.messages.map((message) => ({
     message,
     isReferenced: false,
-    options: message.isFifo ? undefined : storedCopyOptions(data, message.offset),
+    options: optionsOf(data, message),
     size: measureCopy(data.subarray(message.offset, message.offset + message.length)),
   }));
   for (const row = new CopyRow(table); row.next(); ) {
@@ -59,6 +59,13 @@ export function storeCopies(
     if (queue !== undefined && result === DELIVERY.stored) store(core, queue, row, published);
     results[row.position] = result;
   }
+}
+
+/** Of the options in the record of a FIFO topic's message, only the cost applies. */
+function optionsOf(data: Uint8Array, { offset, isFifo }: SharedMessage): CopyOptions | undefined {
+  const options = storedCopyOptions(data, offset);
+  if (!isFifo) return options;
+  return options?.cost === undefined ? undefined : { cost: options.cost, ageMs: 0 };
 }
 
 function decide(
@@ -117,7 +124,8 @@ function store(core: Core, queue: QueueState, row: CopyRow, published: Measured)
   if (options === undefined) putDue(core, page, position, publishedAt + queue.attributes.delayMs);
   else {
     // A dead letter must neither be hidden from the operator nor expire before it is seen.
-    const kept = row.isDeadLetter ? { priority: options.priority, ageMs: 0 } : options;
+    const { priority, cost } = options;
+    const kept = row.isDeadLetter ? { priority, cost, ageMs: 0 } : options;
     enqueueWithOptions(core, { page, position }, kept, publishedAt);
   }
 }

@@ -11,6 +11,7 @@ import {
   KEEP_DEADLINE_STOPPING,
   type LocatedJob,
   readChangeMessage,
+  readCompleteBatch,
   readCompletion,
   readExtendJobs,
   readPredecessors,
@@ -21,6 +22,7 @@ import { hasWorkerFlags } from "../commands/lease-flags.ts";
 import { usesFanIn } from "../fan-in/place.ts";
 import { entryVersionOfLevel } from "../level-rules.ts";
 import { SHIPMENT_MESSAGES_MAX } from "../limits.ts";
+import { hasCopyCost } from "../messages/body-record.ts";
 import { hasFanIn } from "../messages/job-record.ts";
 import { readPartitionQueue } from "../partitions/partition-commands.ts";
 import { decodeAttributes, decodeTexts, type QueueAttributeChanges } from "../queues/attributes.ts";
@@ -147,10 +149,11 @@ export function releaseJobsVersion(command: Uint8Array, fields: number): number 
 /**
  * A `sendJobs` needs version 7 if a message has an owner, or its retention period counts from its due time. It needs
  * version 8 if a message has a time in transit, version 9 if one is imported or unique, and version 10 if one has its
- * order in an outbox. The options of fan-in need version 11.
+ * order in an outbox. The options of fan-in need version 11, and a cost needs version 12.
  */
 export function sendJobsVersion(command: Uint8Array, fields: number): number {
   const messages = readSendJobs(new ByteReader(command, fields), false);
+  if (messages.some(hasCost)) return 12;
   if (messages.some(({ options }) => usesFanIn(options))) return 11;
   if (messages.some(({ options }) => options.outboxOrder !== undefined)) return 10;
   if (messages.some(({ options }) => options.imported !== undefined || options.isUnique)) return 9;
@@ -162,30 +165,45 @@ export function sendJobsVersion(command: Uint8Array, fields: number): number {
 
 /**
  * A `complete` needs version 7 if a follow-up message is keyed or retained from its due time, and 9 if it is unique.
- * With predecessors or an omission reason, it needs version 10, and with the options of fan-in version 11.
+ * With predecessors or an omission reason, it needs version 10, and with the options of fan-in version 11. A cost
+ * needs version 12.
  */
 export function completeVersion(command: Uint8Array, fields: number): number {
   const reader = new ByteReader(command, fields);
   const { messages, omissionReason } = readCompletion(reader);
+  if (messages.some(hasCost)) return 12;
   if (messages.some(({ options }) => usesFanIn(options))) return 11;
   if (readPredecessors(reader).length > 0 || omissionReason !== "") return 10;
   if (messages.some(({ options }) => options.isUnique)) return 9;
   return messages.some((each) => isRetainedFromDue(each) || isKeyedFollowUp(each)) ? 7 : 6;
 }
 
+/** A `completeBatch` needs version 12 if a follow-up message has a cost. */
+export function completeBatchVersion(command: Uint8Array, fields: number): number {
+  const completions = readCompleteBatch(new ByteReader(command, fields));
+  return completions.some(({ messages }) => messages.some(hasCost)) ? 12 : 11;
+}
+
+function hasCost(message: Pick<LocatedJob, "options"> | undefined): boolean {
+  return message?.options.cost !== undefined;
+}
+
 function isRetainedFromDue(message: Pick<LocatedJob, "options"> | undefined): boolean {
   return message?.options.retainsFromDue === true;
 }
 
-/** A `putSchedule` needs version 9 if its message is unique. */
+/** A `putSchedule` needs version 9 if its message is unique, and version 12 if it has a cost. */
 export function putScheduleVersion(command: Uint8Array, fields: number): number {
   const { definition } = readPutSchedule(new ByteReader(command, fields));
-  return definitionOf(definition).message.isUnique ? 9 : 6;
+  const { cost, isUnique } = definitionOf(definition).message;
+  if (cost !== undefined) return 12;
+  return isUnique ? 9 : 6;
 }
 
-/** A `storeRuns` needs version 9 if a message is unique. */
+/** A `storeRuns` needs version 9 if a message is unique, and version 12 if one has a cost. */
 export function storeRunsVersion(command: Uint8Array, fields: number): number {
   const offers = readStoreRuns(new ByteReader(command, fields));
+  if (offers.some(({ message }) => hasCost(message))) return 12;
   return offers.some(({ message }) => message?.options.isUnique) ? 9 : 7;
 }
 
@@ -214,10 +232,15 @@ export function raiseLevelVersion(command: Uint8Array, fields: number): number {
  * A `deliver` needs version 6 if a message uses job control, version 7 for a moved slot or as a `complete` does, and
  * version 8 if a copy has a failure reason. A moved slot needs version 9 if it has an order or changes its queue,
  * and so does a unique message. The sources of dead letters and the matches that keep their copies need version 11,
- * and so do children and parents.
+ * and so do children and parents. A cost needs version 12.
  */
 export function deliverVersion(command: Uint8Array, fields: number): number {
   const { messages, copies } = readDeliver(new ByteReader(command, fields));
+  if (copies !== undefined && hasCopyCost(command, copies.messages)) return 12;
+  for (const message of messages) {
+    const job = message?.envelope.job;
+    if (job?.cost !== undefined || hasCost(job?.followUp)) return 12;
+  }
   if (copies?.sources !== undefined) return 11;
   if (messages.some((each) => each?.publish !== undefined && hasKeptMatch(each.publish))) return 11;
   if (messages.some((each) => hasFanIn(each?.envelope.job))) return 11;

@@ -18,7 +18,7 @@ export const KEYED_ROWS: CommandRows<"sendKeyed" | "publishKeyed"> = {
       [COMMAND.sendGrouped]: MESSAGE_ROWS.sendGrouped,
       [COMMAND.sendJobs]: MESSAGE_ROWS.sendJobs,
     }),
-    version: (command) => (partsOf(command).some(needsFanIn) ? 11 : 9),
+    version: (command) => Math.max(9, ...partsOf(command).map(versionOfSendPart)),
   },
   publishKeyed: {
     ...rowOf({ [COMMAND.publish]: TOPIC_ROWS.publish }),
@@ -27,8 +27,10 @@ export const KEYED_ROWS: CommandRows<"sendKeyed" | "publishKeyed"> = {
   },
 };
 
-function needsFanIn(part: Uint8Array): boolean {
-  return part[0] === COMMAND.sendJobs && sendJobsVersion(part, fieldsOffset(part)) === 11;
+/** A keyed batch has always had version 9 for the options that precede those of fan-in, which need version 11. */
+function versionOfSendPart(part: Uint8Array): number {
+  const version = part[0] === COMMAND.sendJobs ? sendJobsVersion(part, fieldsOffset(part)) : 0;
+  return version >= 11 ? version : 9;
 }
 
 /** `parts` has the rows of the permitted parts by kind byte. The row's version must cover all their forms. */

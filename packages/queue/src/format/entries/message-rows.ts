@@ -39,6 +39,7 @@ import type { CommandRows } from "./command-row.ts";
 import { fixed, one } from "./command-row.ts";
 import {
   changeMessageVersion,
+  completeBatchVersion,
   completeVersion,
   extendJobsVersion,
   extendVersion,
@@ -244,7 +245,7 @@ export const MESSAGE_ROWS: CommandRows<
     raisesLevel: firstLevelWith("hasJobRecords"),
   },
   completeBatch: {
-    version: 11,
+    version: completeBatchVersion,
     target: "queue",
     walk: (reader) => operationsOfCompletions(readCompleteBatch(reader)),
     bodies: BATCHED_FOLLOW_UP_BODIES,

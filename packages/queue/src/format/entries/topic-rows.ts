@@ -2,6 +2,7 @@
 
 import { ByteReader } from "@kqueuey/base";
 import { ENTRY_OPERATIONS_MAX } from "../limits.ts";
+import { hasCopyCost } from "../messages/body-record.ts";
 import { COUNTER_ROWS } from "../topics/count-archive.ts";
 import {
   hasKeptMatch,
@@ -95,7 +96,9 @@ function putSubscriptionVersion(command: Uint8Array, fields: number): number {
   return settings?.copyPolicy === "keep" ? 11 : 7;
 }
 
-/** A publish needs version 11 if it matches a subscription that keeps its copies. */
+/** A publish needs version 11 if it matches a subscription that keeps its copies, and version 12 with a cost. */
 export function publishVersion(command: Uint8Array, fields: number): number {
-  return readPublish(new ByteReader(command, fields)).some(hasKeptMatch) ? 11 : 7;
+  const messages = readPublish(new ByteReader(command, fields));
+  if (hasCopyCost(command, messages)) return 12;
+  return messages.some(hasKeptMatch) ? 11 : 7;
 }

@@ -63,7 +63,8 @@ export interface TopicFields {
 }
 
 /** The options of a published message, which each queue applies once, when it stores its copy. */
-export interface CopyOptions extends Pick<MessageOptions, "delayMs" | "priority" | "ttlMs"> {
+export interface CopyOptions
+  extends Pick<MessageOptions, "delayMs" | "priority" | "ttlMs" | "cost"> {
   /** How long a follow-up message was in transit before it reached the topic. */
   readonly ageMs: number;
 }
@@ -310,14 +311,24 @@ export function storedCopyOptions(data: Uint8Array, offset: number): CopyOptions
     ?.copyOptions;
 }
 
+/** Whether the copies of any of these published messages have a cost. A message of length 0 has no record. */
+export function hasCopyCost(
+  data: Uint8Array,
+  messages: readonly { readonly offset: number; readonly length: number }[],
+): boolean {
+  return messages.some(
+    ({ offset, length }) => length > 0 && storedCopyOptions(data, offset)?.cost !== undefined,
+  );
+}
+
 /** Adds the options for a published message's copies to its record. Returns the same record if there are none. */
 export function withCopyOptions(
   record: BodyRecord,
-  { delayMs, priority, ttlMs }: MessageOptions,
+  { delayMs, priority, ttlMs, cost }: MessageOptions,
   ageMs = 0,
 ): BodyRecord {
-  if ((delayMs ?? priority ?? ttlMs) === undefined) return record;
-  return { copyOptions: { delayMs, priority, ttlMs, ageMs }, ...record };
+  if ((delayMs ?? priority ?? ttlMs ?? cost) === undefined) return record;
+  return { copyOptions: { delayMs, priority, ttlMs, cost, ageMs }, ...record };
 }
 
 /** Appends a verified record with the id of its publish, unless it already has one. The record is not decoded. */
@@ -362,8 +373,8 @@ function writeCopyOptions(writer: ByteWriter, options: CopyOptions): void {
 }
 
 function readCopyOptions(reader: ByteReader): CopyOptions {
-  const { delayMs, priority, ttlMs } = decodeOptions(reader);
-  return { delayMs, priority, ttlMs, ageMs: reader.u48() };
+  const { delayMs, priority, ttlMs, cost } = decodeOptions(reader);
+  return { delayMs, priority, ttlMs, cost, ageMs: reader.u48() };
 }
 
 function writeTopic(writer: ByteWriter, topic: TopicFields): void {

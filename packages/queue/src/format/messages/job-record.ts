@@ -27,6 +27,7 @@ import {
 } from "./failed-attempts.ts";
 import {
   copyOptions,
+  decodeCost,
   decodeOptions,
   decodeResultOptions,
   encodeOptions,
@@ -94,6 +95,8 @@ export interface Job {
   readonly place?: Place | undefined;
   /** Set for a parent, also after its release. It needs feature level 10. */
   readonly children?: ChildProgress | undefined;
+  /** What each delivery takes from a rate in costs. Without it, the cost is 1. It needs feature level 11. */
+  readonly cost?: number;
   /** The most recent failed attempts. */
   readonly attempts: PackedAttempts;
   readonly followUp: FollowUp | undefined;
@@ -148,12 +151,14 @@ const SLOT_SEND = 16;
 /** From feature level 10, these tags and their fields can precede the `SlotSend` and the last part, in this order. */
 const PLACE = 32;
 const CHILDREN = 64;
+/** From feature level 11, this tag and a u32 cost can precede all of those. */
+const COST = 128;
 
 /** Returns the record of a new message, or undefined if it needs none. */
 export function jobFor(options: JobOptions): Job | undefined {
   const { priority = "normal", ttlMs = 0, keepResultMs = 0, slot = "" } = options;
   const base = baseOf(options, newProgress(options));
-  if (ttlMs === 0 && keepResultMs === 0 && slot === "" && !hasFanIn(base))
+  if (ttlMs === 0 && keepResultMs === 0 && slot === "" && !hasLastingOptions(base))
     return PRIORITY_ONLY[priority];
   return { ...base, priority, ttlMs, keepResultMs, owner: options.owner, slot };
 }
@@ -167,11 +172,17 @@ function newProgress({ children: total, allowFailures }: JobOptions): ChildProgr
 
 /** Returns a record with only the optional fields that a message keeps for as long as it exists. */
 function baseOf(
-  { isUnique, place }: Pick<JobOptions, "isUnique" | "place">,
+  { isUnique, place, cost }: Pick<JobOptions, "isUnique" | "place" | "cost">,
   children: ChildProgress | undefined,
 ): Job {
-  if (place !== undefined || children !== undefined) return { ...FAN_IN_JOB, place, children };
-  return isUnique ? UNIQUE_JOB : PLAIN_JOB;
+  let base = isUnique ? UNIQUE_JOB : PLAIN_JOB;
+  if (place !== undefined || children !== undefined) base = { ...FAN_IN_JOB, place, children };
+  return cost === undefined ? base : { cost, ...base };
+}
+
+/** Whether a record has one of the fields of `baseOf` that a message can have without any other option. */
+function hasLastingOptions(job: Job): boolean {
+  return job.cost !== undefined || hasFanIn(job);
 }
 
 /** Whether a record is that of a child or a parent. */
@@ -183,7 +194,7 @@ export function hasFanIn(job: Pick<Job, "place" | "children"> | undefined): bool
 export function carriedJob(job: Job | undefined): Job | undefined {
   if (job === undefined) return undefined;
   const { priority, ttlMs, movedSlot, keepResultMs, attempts } = job;
-  if (keepResultMs === 0 && attempts === "" && !hasSuspendedOptions(job) && !hasFanIn(job))
+  if (keepResultMs === 0 && attempts === "" && !hasSuspendedOptions(job) && !hasLastingOptions(job))
     return PRIORITY_ONLY[priority];
   const base = baseOf(job, job.children);
   return { ...base, priority, ttlMs, movedSlot, keepResultMs, owner: job.owner, attempts };
@@ -229,6 +240,10 @@ export function encodeJob(writer: ByteWriter, job: Job): void {
   writer.u48(job.dueAt);
   writer.text(job.progress);
   encodeAttempts(writer, job.attempts);
+  if (job.cost !== undefined) {
+    writer.u8(COST);
+    writer.u32(job.cost);
+  }
   if (job.place !== undefined) {
     writer.u8(PLACE);
     encodePlace(writer, job.place);
@@ -285,6 +300,7 @@ export function decodeJob(reader: ByteReader): Job {
   const dueAt = reader.u48();
   const progress = decodeShortText(reader);
   const attempts = decodeAttempts(reader);
+  const cost = skipsTag(reader, COST) ? decodeCost(reader) : undefined;
   const fanIn = reader.peek() >= PLACE ? decodeFanIn(reader) : undefined;
   const { followUp, movedSlot, sent } = decodeLastPart(reader);
   let job: Job = {
@@ -304,6 +320,7 @@ export function decodeJob(reader: ByteReader): Job {
     sent,
   };
   if (fanIn !== undefined) job = { place: fanIn.place, children: fanIn.children, ...job };
+  if (cost !== undefined) job = { cost, ...job };
   if (batchCap !== undefined) job = { batchCap, ...job };
   if ((byte & IS_UNIQUE) !== 0) job = { isUnique: true, ...job };
   if (job.keepResultMs > KEEP_RESULT_MS_MAX) reader.fail();

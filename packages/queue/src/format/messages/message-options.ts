@@ -13,6 +13,8 @@
  * From feature level 9, a further flag announces [12 bytes order in the outbox · u48 time in transit] at the very end.
  *
  * From feature level 10, another flag announces the options of fan-in (see place.ts), directly after the priority.
+ *
+ * From feature level 11, the last free flag announces [u32 cost], between the priority and the options of fan-in.
  */
 
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
@@ -25,7 +27,13 @@ import {
   usesFanIn,
 } from "../fan-in/place.ts";
 import { KEY_BYTES } from "../keys.ts";
-import { DELAY_MS_MAX, DUE_MS_MAX, KEEP_RESULT_MS_MAX, SLOT_LENGTH_MAX } from "../limits.ts";
+import {
+  COST_MAX,
+  DELAY_MS_MAX,
+  DUE_MS_MAX,
+  KEEP_RESULT_MS_MAX,
+  SLOT_LENGTH_MAX,
+} from "../limits.ts";
 import { decodeSendOrder, encodeSendOrder, type SendOrder } from "./send-order.ts";
 
 /** The priorities, in the order of delivery. The index is persisted. */
@@ -49,6 +57,8 @@ export interface JobOptions extends FanInOptions {
   readonly keepResultMs?: number | undefined;
   /** With `keepResultMs` or `isUnique`, the id of the access key that sent the message. It needs feature level 6. */
   readonly owner?: string | undefined;
+  /** What each delivery takes from a rate in costs: 1 (the default) to 1,000,000. It needs feature level 11. */
+  readonly cost?: number | undefined;
 }
 
 /** Everything that the state machine needs to know about a new message, apart from its body record. */
@@ -96,6 +106,7 @@ const FROM_DUE_TIME = 0xffff_ffff;
 /** In place of a time to live, this word announces a u48 time in transit, which the time to live follows. */
 const AFTER_TRANSIT = 0;
 
+const HAS_COST = 0x04;
 const USES_FAN_IN = 0x08;
 const FROM_OUTBOX = 0x10;
 const IS_UNIQUE = 0x20;
@@ -108,8 +119,9 @@ const OWNER_LENGTH_MAX = 128;
 /** Appends the options of a message. */
 export function encodeOptions(writer: ByteWriter, options: MessageOptions): void {
   const { delayMs, groupKey, deduplicationKey, ttlMs, slot, isUnique, imported } = options;
-  const { outboxOrder } = options;
+  const { outboxOrder, cost } = options;
   const flags =
+    bit(cost, HAS_COST) |
     (usesFanIn(options) ? USES_FAN_IN : 0) |
     bit(outboxOrder, FROM_OUTBOX) |
     bit(isUnique, IS_UNIQUE) |
@@ -136,6 +148,7 @@ export function encodeOptions(writer: ByteWriter, options: MessageOptions): void
   if (groupKey !== undefined) writeKey(writer, groupKey);
   if (deduplicationKey !== undefined) writeKey(writer, deduplicationKey);
   if (priority !== undefined) writer.u8(PRIORITIES.indexOf(priority) | flags);
+  if (cost !== undefined) writer.u32(cost);
   if ((flags & USES_FAN_IN) !== 0) encodeFanInOptions(writer, options);
   if (ttlMs !== undefined && options.transitMs !== undefined && outboxOrder === undefined) {
     writer.u32(AFTER_TRANSIT);
@@ -200,8 +213,9 @@ export function decodeOptions(reader: ByteReader): MessageOptions {
   const groupKey = (mask & HAS.group) === 0 ? undefined : reader.raw(KEY_BYTES);
   const deduplicationKey = (mask & HAS.deduplication) === 0 ? undefined : reader.raw(KEY_BYTES);
   const priorityByte = (mask & HAS.priority) === 0 ? 0 : reader.u8();
-  if (priorityByte % USES_FAN_IN >= PRIORITIES.length) reader.fail();
-  const priority = (mask & HAS.priority) === 0 ? undefined : PRIORITIES[priorityByte % USES_FAN_IN];
+  if (priorityByte % HAS_COST >= PRIORITIES.length) reader.fail();
+  const priority = (mask & HAS.priority) === 0 ? undefined : PRIORITIES[priorityByte % HAS_COST];
+  const cost = (priorityByte & HAS_COST) === 0 ? undefined : decodeCost(reader);
   const fanIn = (priorityByte & USES_FAN_IN) === 0 ? undefined : decodeFanInOptions(reader);
   const ttlWord = (mask & HAS.ttl) === 0 ? undefined : reader.u32();
   const transitMs = ttlWord === AFTER_TRANSIT ? reader.u48() : undefined;
@@ -231,7 +245,8 @@ export function decodeOptions(reader: ByteReader): MessageOptions {
     if (fanIn.children !== undefined && (options.slot !== undefined || delayMs > 0)) reader.fail();
     Object.assign(options, fanIn);
   }
-  const timed = transitMs === undefined ? options : { transitMs, ...options };
+  const costed = cost === undefined ? options : { cost, ...options };
+  const timed = transitMs === undefined ? costed : { transitMs, ...costed };
   const marked = isUnique ? { isUnique, ...timed } : timed;
   if ((priorityByte & FROM_OUTBOX) !== 0) {
     if (priorityByte >= HAS_ORDER || transitMs !== undefined) reader.fail();
@@ -240,6 +255,13 @@ export function decodeOptions(reader: ByteReader): MessageOptions {
   return priorityByte < HAS_ORDER
     ? marked
     : { imported: decodeImportOptions(reader, priorityByte), ...marked };
+}
+
+/** Reads the cost of a message. */
+export function decodeCost(reader: ByteReader): number {
+  const cost = reader.u32();
+  if (cost === 0 || cost > COST_MAX) reader.fail();
+  return cost;
 }
 
 function decodeImportOptions(reader: ByteReader, flags: number): ImportOptions {

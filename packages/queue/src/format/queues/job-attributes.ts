@@ -3,6 +3,7 @@
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import { KEY_BYTES } from "../keys.ts";
 import {
+  COST_RATE_COUNT_MAX,
   DELAY_MS_MAX,
   GROUP_OVERRIDES_MAX,
   LIMIT_COUNT_MAX,
@@ -28,6 +29,8 @@ export interface Rate {
   readonly count: number;
   readonly perMs: number;
   readonly burst: number;
+  /** If set, `count` and `burst` count the costs of the leased messages. It needs feature level 11. */
+  readonly unit?: "cost";
 }
 
 /** A limit on leases. */
@@ -87,6 +90,9 @@ const FIELDS = Object.keys(FIELD_LEVELS) as readonly (keyof JobAttributes)[];
 /** The level that introduced the mask itself. */
 const MASK_LEVEL = 5;
 const LONG_RATE_PERIOD_LEVEL = 6;
+const COST_LEVEL = 11;
+/** Added to the count of a rate in costs. */
+const IN_COSTS = 0x8000_0000;
 const GROUP_ID_LENGTH_MAX = 128;
 
 /** Returns `current` with `changes` applied, or undefined if nothing is turned on. */
@@ -114,6 +120,11 @@ function isLimiting({ inFlight, rate }: Limit): boolean {
   return inFlight > 0 || rate !== undefined;
 }
 
+/** Whether two rates are equal, or both are absent. */
+export function isSameRate(a: Rate | undefined, b: Rate | undefined): boolean {
+  return (["count", "perMs", "burst", "unit"] as const).every((field) => a?.[field] === b?.[field]);
+}
+
 /** Whether the attributes limit the leases of the queue or of any message group. */
 export function hasLimits(jobs: JobAttributes | undefined): boolean {
   return (jobs?.limit ?? jobs?.groupLimit ?? jobs?.groupOverrides) !== undefined;
@@ -129,20 +140,17 @@ export function jobAttributesLevel(jobs: JobAttributes): number {
   const levels = FIELDS.filter((name) => jobs[name] !== undefined).map(
     (name) => FIELD_LEVELS[name],
   );
-  return Math.max(hasLongRatePeriod(jobs) ? LONG_RATE_PERIOD_LEVEL : MASK_LEVEL, ...levels);
+  const { limit, groupLimit, groupOverrides = [] } = jobs;
+  const limits = [limit, groupLimit, ...groupOverrides.map((override) => override.limit)];
+  return Math.max(MASK_LEVEL, ...levels, ...limits.map((each) => rateLevel(each?.rate)));
 }
 
 /** The longest period of a rate limit below feature level 6: one day. */
 const EARLIER_RATE_PERIOD_MS_MAX = 86_400_000;
 
-/** Whether a rate limit has a period that needs feature level 6. */
-function hasLongRatePeriod({
-  limit,
-  groupLimit,
-  groupOverrides = [],
-}: JobAttributes = {}): boolean {
-  const limits = [limit, groupLimit, ...groupOverrides.map((override) => override.limit)];
-  return limits.some((each) => (each?.rate?.perMs ?? 0) > EARLIER_RATE_PERIOD_MS_MAX);
+function rateLevel(rate: Rate | undefined): number {
+  if (rate?.unit !== undefined) return COST_LEVEL;
+  return (rate?.perMs ?? 0) > EARLIER_RATE_PERIOD_MS_MAX ? LONG_RATE_PERIOD_LEVEL : MASK_LEVEL;
 }
 
 /** Appends job attributes. Ranges are checked only when they are decoded. */
@@ -180,7 +188,7 @@ export function encodeNamedGroup(writer: ByteWriter, { group, key }: NamedGroup)
 /** Appends a limit. */
 export function encodeLimit(writer: ByteWriter, { inFlight, rate }: Limit): void {
   writer.u32(inFlight);
-  writer.u32(rate?.count ?? 0);
+  writer.u32((rate?.count ?? 0) + (rate?.unit === undefined ? 0 : IN_COSTS));
   if (rate === undefined) return;
   writer.u32(rate.perMs);
   writer.u32(rate.burst);
@@ -226,13 +234,15 @@ function decodeRetry(reader: ByteReader): RetryPolicy {
 
 /** Decodes the output of `encodeLimit`. A value that is out of range fails the reader. */
 export function decodeLimit(reader: ByteReader): Limit {
-  const [inFlight, count] = [reader.u32(), reader.u32()];
-  if (inFlight > LIMIT_COUNT_MAX || count > LIMIT_COUNT_MAX) reader.fail();
+  const [inFlight, word] = [reader.u32(), reader.u32()];
+  const isInCosts = word > IN_COSTS;
+  const [count, max] = isInCosts ? [word - IN_COSTS, COST_RATE_COUNT_MAX] : [word, LIMIT_COUNT_MAX];
+  if (inFlight > LIMIT_COUNT_MAX || count > max) reader.fail();
   if (count === 0) return { inFlight, rate: undefined };
   const [perMs, burst] = [reader.u32(), reader.u32()];
   if (perMs < 1 || perMs > RATE_PERIOD_MS_MAX) reader.fail();
-  if (burst < 1 || burst > LIMIT_COUNT_MAX || burst * perMs > DELAY_MS_MAX * count) reader.fail();
-  return { inFlight, rate: { count, perMs, burst } };
+  if (burst < 1 || burst > max || burst * perMs > DELAY_MS_MAX * count) reader.fail();
+  return { inFlight, rate: { count, perMs, burst, ...(isInCosts && { unit: "cost" }) } };
 }
 
 function decodeOverrides(reader: ByteReader): GroupOverride[] {

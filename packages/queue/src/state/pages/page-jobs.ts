@@ -1,8 +1,8 @@
 /**
- * The job records of one page. Messages that were sent with the same options share one record, and the times that
- * differ between them are kept in columns. The page has one timer, for the time to live that ends first. A message
- * with a time to live therefore needs no object of its own. Neither does one that has failed, because its attempts are
- * kept beside the shared record.
+ * The job records of one page. Messages that were sent with the same options share one record, and the times and
+ * costs that differ between them are kept in columns. The page has one timer, for the time to live that ends first. A
+ * message with a time to live or a cost therefore needs no object of its own. Neither does one that has failed, because
+ * its attempts are kept beside the shared record.
  *
  * A message can also get its record long after the send, for example when it fails. So that one such message does not
  * cost an array for the whole page, a few records without a time to live are kept in a map.
@@ -52,6 +52,8 @@ export class PageJobs {
   #recordBytes = 0;
   /** The `ttlMs` of each message, or 0 if its record has the right value. */
   #ttls: Uint32Array | undefined = undefined;
+  /** The `cost` of each message, or 0 if its record has the right value. */
+  #costs: Uint32Array | undefined = undefined;
   /** The attempts of the messages that have any. A stored record has none. */
   #attempts: Map<number, PackedAttempts> | undefined = undefined;
 
@@ -67,16 +69,22 @@ export class PageJobs {
     if (this.count === 0) return 0;
     const index = this.#mapped === undefined ? this.#size * BYTES.row : this.count * BYTES.mapEntry;
     const attemptMap = this.#attempts === undefined ? 0 : BYTES.attemptMap;
-    return BYTES.page + index + attemptMap + this.#recordBytes;
+    return BYTES.page + index + attemptMap + (this.#costs?.byteLength ?? 0) + this.#recordBytes;
   }
 
-  /** Returns a message's record without its time to live and its attempts. Unlike `get`, it never allocates. */
-  options(position: number): Omit<Job, "ttlMs" | "expiresAt" | "attempts"> | undefined {
+  /** Returns a message's record without its time to live, cost and attempts. Unlike `get`, it never allocates. */
+  options(position: number): Omit<Job, "ttlMs" | "expiresAt" | "cost" | "attempts"> | undefined {
     return this.#records?.[position] ?? this.#mapped?.get(position);
   }
 
   attempts(position: number): PackedAttempts {
     return this.#attempts?.get(position) ?? "";
+  }
+
+  /** Returns a message's cost, or undefined if it was sent without one. */
+  cost(position: number): number | undefined {
+    const record = this.#records?.[position] ?? this.#mapped?.get(position);
+    return this.#costs?.[position] || record?.cost;
   }
 
   expiresAt(position: number): number {
@@ -89,6 +97,8 @@ export class PageJobs {
     const expiresAt = this.expiresAt(position);
     const ttlMs = this.#ttls?.[position] || record.ttlMs;
     const attempts = this.#attempts?.get(position) ?? "";
+    const cost = this.#costs?.[position] ?? 0;
+    if (cost > 0 && cost !== record.cost) return { ...record, ttlMs, expiresAt, attempts, cost };
     const isExact = expiresAt === record.expiresAt && ttlMs === record.ttlMs && attempts === "";
     return isExact ? record : { ...record, ttlMs, expiresAt, attempts };
   }
@@ -106,6 +116,8 @@ export class PageJobs {
     else this.#records[position] = record;
     if (job?.ttlMs !== record?.ttlMs) this.#ttls ??= new Uint32Array(this.#size);
     if (this.#ttls !== undefined) this.#ttls[position] = job?.ttlMs ?? 0;
+    if (job?.cost !== record?.cost) this.#costs ??= new Uint32Array(this.#size);
+    if (this.#costs !== undefined) this.#costs[position] = job?.cost ?? 0;
     const expiresAt = job?.expiresAt ?? 0;
     if (expiresAt !== this.expiresAt(position)) this.#setTimer(position, expiresAt);
     return this.bytes - bytesBefore;
@@ -163,13 +175,14 @@ export class PageJobs {
     if (!this.#shared.includes(record)) this.#recordBytes += sign * bytesOf(record);
   }
 
-  /** Returns the record to store for `job`, which has no attempts and may have another message's time to live. */
+  /** Returns the record to store for `job`, which has no attempts and may have another message's time to live and cost. */
   #share(job: Job): Job {
     const hasAttempts = job.attempts !== "";
     const isShareable = !hasOwnState(job) && job.endsAs === undefined && job.batchCap === undefined;
     if (isShareable) {
       // The encoding recognises the records that have only a priority by their identity.
-      const hasOptions = job.ttlMs > 0 || job.keepResultMs > 0 || hasAttempts;
+      const hasOptions =
+        job.ttlMs > 0 || job.keepResultMs > 0 || job.cost !== undefined || hasAttempts;
       for (const record of this.#shared) {
         if (record === job || (hasOptions && hasSameOptions(record, job))) return record;
       }
@@ -214,13 +227,15 @@ function hasOwnState(job: Job): boolean {
   );
 }
 
-/** Compares two records, apart from their attempts and from the length and the end of their times to live. */
+/** Compares two records, apart from their attempts, the amounts of their costs, and the times of their times to live. */
 function hasSameOptions(a: Job, b: Job): boolean {
   let field: keyof Job;
   for (field in b) {
-    if (field === "ttlMs" || field === "expiresAt" || field === "attempts") continue;
+    if (field === "ttlMs" || field === "expiresAt" || field === "cost" || field === "attempts")
+      continue;
     if (a[field] !== b[field]) return false;
   }
+  if ((a.cost === undefined) !== (b.cost === undefined)) return false;
   // The loop misses the optional fields that only `a` has.
   return a.isUnique === b.isUnique && a.tokenMin === b.tokenMin && a.ttlMs > 0 === b.ttlMs > 0;
 }
