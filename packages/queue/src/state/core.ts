@@ -84,6 +84,7 @@ export const STEP = {
   publish: 110,
   place: 127,
   grace: 130,
+  scan: 133,
 } as const;
 
 /** Settings that affect only speed and memory use. Tests vary them to prove that. */

@@ -41,8 +41,8 @@ const MESSAGE_BUGS: readonly PlantedBug[] = [
     promise: "a cancelled message is never delivered afterwards",
     patches: [
       {
-        file: "queue/src/apply/changes/change-message.ts",
-        find: "      removeWaiting(core, found);\n",
+        file: "queue/src/apply/changes/cancel-message.ts",
+        find: "  removeWaiting(core, message);\n",
         replace: "",
       },
     ],

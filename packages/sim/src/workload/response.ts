@@ -117,6 +117,8 @@ function responseOfOutcome(outcome: Exclude<Outcome, GrantedOutcome>): ClientRes
       const ids = isRetry ? [] : outcome.messages.map(idOf);
       return { kind: "job", result: outcome.result, messageIds: ids };
     }
+    case "scanned":
+      return { kind: "done", changed: outcome.cancelled > 0 };
     case "keyed":
     case "frozen":
     case "delivered":

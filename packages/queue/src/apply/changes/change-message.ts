@@ -10,10 +10,8 @@ import { locate } from "../../state/message-location.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
 import type { QueueState } from "../../state/queue.ts";
 import { isSuccessor } from "../../state/slots/slot-order.ts";
-import { countEvent } from "../../state/statistics/job-events.ts";
 import { type Call, finishJob, queueOf, reject } from "../call.ts";
 import { originFor } from "../dead-letters/dead-letter.ts";
-import { recordCancellation } from "../dedup/cancelled-keys.ts";
 import { releaseParent, waitingProgress } from "../fan-in/parents.ts";
 import { outlivesRetention } from "../leases/retry.ts";
 import { raiseLevelFor } from "../levels/raise-level.ts";
@@ -27,7 +25,7 @@ import { markDestination } from "../outbox/moved-jobs.ts";
 import { putOutbox } from "../outbox/outbox.ts";
 import { restartRetryWindow } from "../partitions/sealed.ts";
 import { awaitsDelayChange, exemptFromDelayChanges } from "../queues/fifo-delay.ts";
-import { removeWaiting } from "../sends/store-message.ts";
+import { cancelMessage } from "./cancel-message.ts";
 
 /** Applies `changeMessage`. */
 export function applyChangeMessage(core: Core, call: Call): void {
@@ -69,10 +67,7 @@ function change(core: Core, queue: QueueState, wanted: MessageChange): JobResult
   switch (action) {
     case "cancel":
       if (includesRunning) cancelRunning(core, found, message);
-      if (state === STATE.leased) return "cancelled";
-      countEvent(queue, "cancelled");
-      recordCancellation(core, found);
-      removeWaiting(core, found);
+      cancelMessage(core, found);
       return "cancelled";
     case "reschedule":
       return reschedule(core, found, wanted);

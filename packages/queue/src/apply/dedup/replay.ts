@@ -4,7 +4,8 @@
  */
 
 import type { GroupId } from "@kqueuey/base";
-import { ByteReader } from "@kqueuey/base";
+import { ByteReader, must } from "@kqueuey/base";
+import { SCAN_PROGRESS } from "../../format/commands/cancel-matching.ts";
 import type { CommandKind } from "../../format/commands/command.ts";
 import {
   type GrantedOutcome,
@@ -80,6 +81,12 @@ function outcomeOf(
       const taskId = reader.raw(TASK_ID_BYTES).slice();
       return { kind: "move", taskId, moved: reader.u48(), replayed: true };
     }
+    case "scanned":
+      return {
+        kind: "scanned",
+        ...must(SCAN_PROGRESS.read(reader), "the counts of a step"),
+        replayed: true,
+      };
     // Only `replayReceive` can rebuild a grant. If a command stores no retry record, this one belongs to another.
     case "granted":
     case "none":

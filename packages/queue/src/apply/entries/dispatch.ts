@@ -15,6 +15,7 @@ import {
   applyPutSubscription,
   applyRemoveSubscription,
 } from "../catalogue/topic-admin.ts";
+import { applyCancelMatching } from "../changes/cancel-matching.ts";
 import { applyChangeMessage } from "../changes/change-message.ts";
 import { applyRemoveMessages } from "../changes/remove-messages.ts";
 import { applyInit, applyRaiseLevel } from "../cluster/cluster-commands.ts";
@@ -113,6 +114,7 @@ const APPLY: Readonly<Record<CommandKind, Apply>> = {
   complete: applyComplete,
   completeBatch: applyCompleteBatch,
   changeMessage: applyChangeMessage,
+  cancelMatching: applyCancelMatching,
   removeMessages: applyRemoveMessages,
   claimKey: applyClaimKey,
   limitMemory: applyLimitMemory,

@@ -96,6 +96,7 @@ export const COMMAND = {
   clearReports: 127,
   completeBatch: 128,
   changeGroups: 129,
+  cancelMatching: 133,
 } as const;
 
 /** The name of a command. */

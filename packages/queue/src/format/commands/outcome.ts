@@ -296,6 +296,23 @@ export interface JobOutcome {
   readonly replayed: boolean;
 }
 
+/** What one step of a scan has done. The counts are those of the matching messages that it has passed. */
+export interface ScanProgress {
+  /** The sequence number at which the next step starts. It is the step's `end` if the scan is complete. */
+  readonly next: number;
+  readonly cancelled: number;
+  /** The messages that stay because they are in flight. */
+  readonly running: number;
+  /** The messages that stay because they are in the outbox. */
+  readonly moving: number;
+}
+
+/** The outcome of `cancelMatching`. */
+interface ScannedOutcome extends ScanProgress {
+  readonly kind: "scanned";
+  readonly replayed: boolean;
+}
+
 /** The result of any command. */
 export type Outcome =
   | RejectedOutcome
@@ -308,6 +325,7 @@ export type Outcome =
   | FrozenOutcome
   | DeliveredOutcome
   | MoveOutcome
+  | ScannedOutcome
   | JobOutcome;
 
 /** Receives the outcomes of one entry in order. `ordinal` is the command's zero-based position in the entry. */

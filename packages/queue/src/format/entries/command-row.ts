@@ -23,7 +23,16 @@ export interface CommandRow {
   /** The message bodies that stay in the log. Storage checks them for corruption, and they need free disk space. */
   readonly bodies: CommandBodies | "none";
   /** The kind of outcome that the command's retry record holds, or "none" if it stores no such record. */
-  readonly replay: "sent" | "granted" | "settled" | "job" | "reserved" | "move" | "done" | "none";
+  readonly replay:
+    | "sent"
+    | "granted"
+    | "settled"
+    | "job"
+    | "reserved"
+    | "move"
+    | "scanned"
+    | "done"
+    | "none";
   /** The kind under which the retry record is stored, if a retry may arrive as either kind. */
   readonly recordedAs?: CommandKind;
   /** True if a late retry is harmless, so that the request archive omits the retry records of this kind. */

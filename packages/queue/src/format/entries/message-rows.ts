@@ -1,5 +1,6 @@
 /** The part of the command table for the commands that send, lease, change and record messages. */
 
+import { readCancelMatching } from "../commands/cancel-matching.ts";
 import {
   operationsOfCompletions,
   readChangeMessage,
@@ -19,6 +20,7 @@ import { KEY_BYTES } from "../keys.ts";
 import { firstLevelWith } from "../level-rules.ts";
 import { readHoldGroups } from "../limits/hold-groups-command.ts";
 import { readLimitMemory } from "../limits/limit-memory-command.ts";
+import { SCAN_CHANGES_MAX } from "../limits.ts";
 import {
   BATCH_BODIES,
   BATCHED_FOLLOW_UP_BODIES,
@@ -73,6 +75,7 @@ export const MESSAGE_ROWS: CommandRows<
   | "complete"
   | "completeBatch"
   | "changeMessage"
+  | "cancelMatching"
   | "removeMessages"
   | "claimKey"
   | "holdGroups"
@@ -258,6 +261,16 @@ export const MESSAGE_ROWS: CommandRows<
     bodies: "none",
     replay: "job",
     raisesLevel: firstLevelWith("hasJobRecords"),
+  },
+  cancelMatching: {
+    version: 12,
+    target: "queue",
+    walk: (reader) => {
+      readCancelMatching(reader);
+      return SCAN_CHANGES_MAX;
+    },
+    bodies: "none",
+    replay: "scanned",
   },
   removeMessages: {
     version: 8,

@@ -1,0 +1,49 @@
+/** Evaluates the filter of a scan on the messages of one queue. */
+
+import { equalBytes } from "@kqueuey/base";
+import type { FilterTerm } from "../../format/commands/cancel-matching.ts";
+import { keyOfSource } from "../../format/dead-letters/recorded-source.ts";
+import { KEY_WORDS, readKey } from "../../format/keys.ts";
+import { STATE } from "../../state/pages/page-layout.ts";
+import { sourceKeyOf } from "../../state/pages/source-tally.ts";
+import type { QueuePage, QueueState } from "../../state/queue.ts";
+
+/** Whether a stored message matches. */
+export type Matcher = (page: QueuePage, position: number) => boolean;
+
+/**
+ * Returns the matcher of a filter, or undefined if no message of the queue can match. It is valid only until the queue
+ * stores another message, because a new message group may take the number of one that has become empty.
+ */
+export function matcherOf(queue: QueueState, filter: readonly FilterTerm[]): Matcher | undefined {
+  const terms = filter.flatMap((term) => matcherOfTerm(queue, term) ?? []);
+  if (terms.length < filter.length) return undefined;
+  return (page, position) => terms.every((matches) => matches(page, position));
+}
+
+function matcherOfTerm(queue: QueueState, term: FilterTerm): Matcher | undefined {
+  switch (term.kind) {
+    case "group":
+      return matcherOfGroup(queue, term.key);
+    case "source": {
+      const keys = new Set(term.sources.map(keyOfSource));
+      return keys.size === 0 ? undefined : (page, at) => keys.has(sourceKeyOf(page, at));
+    }
+  }
+}
+
+function matcherOfGroup(queue: QueueState, keyBytes: Uint8Array): Matcher | undefined {
+  const key = new Uint32Array(KEY_WORDS);
+  readKey(keyBytes, 0, key);
+  // The table returns 0 for an absent group, which is also the number of the messages without a group.
+  const group = queue.groups?.find(key) ?? 0;
+  if (group === 0 && (queue.jobs?.waitingFollowUps ?? 0) === 0) return undefined;
+  return (page, position) => {
+    const isInOutbox = page.state(position) === STATE.outbox;
+    const followUp = isInOutbox ? page.job(position)?.followUp : undefined;
+    if (followUp === undefined) return group !== 0 && page.group(position) === group;
+    // The row of a follow-up message has no group, or that of the message whose acknowledgement has sent it.
+    const { groupKey } = followUp.options;
+    return groupKey !== undefined && equalBytes(groupKey, keyBytes);
+  };
+}
