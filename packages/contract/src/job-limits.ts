@@ -11,6 +11,7 @@ type JobLimit =
   | "ratePerSecond"
   | "rateBurst"
   | "groupOverrides"
+  | "pausedGroups"
   | "holdGroupMs"
   | "maxMessages"
   | "ttlMs"
@@ -40,6 +41,7 @@ export const JOB_LIMITS: Readonly<Record<JobLimit, Range>> = {
   ratePerSecond: { min: 0, max: 100_000 },
   rateBurst: { min: 1, max: 1_000_000 },
   groupOverrides: { min: 0, max: 1_000 },
+  pausedGroups: { min: 0, max: 1_000 },
   holdGroupMs: { min: 0, max: 86_400_000 },
   maxMessages: { min: 0, max: 4_294_967_295 },
   ttlMs: { min: 1, max: 4_294_967_295 },

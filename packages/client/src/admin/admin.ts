@@ -93,6 +93,7 @@ export class Admin {
       availableQuiet: result.availableQuiet,
       modifiedAtMs: Number(result.modifiedAtMs),
       pausedAtMs: result.pausedAtMs === undefined ? undefined : Number(result.pausedAtMs),
+      ...(result.pausedGroups > 0 && { pausedGroups: result.pausedGroups }),
       ...(result.raftGroup === 0 ? {} : { raftGroup: result.raftGroup }),
       ...(result.partitions.length === 0 ? {} : { partitions: result.partitions.map(partitionOf) }),
       ...(result.jobs === undefined ? {} : { jobs: jobCountsOf(result.jobs) }),

@@ -157,6 +157,9 @@ export interface Limit {
   readonly rate?: Rate | undefined;
 }
 
+/** A change of one group's own limit. An omitted part stays as it currently is for the group, and `null` removes it. */
+export type GroupLimitChange = { readonly [Part in keyof Limit]?: Limit[Part] | null };
+
 /** At most `count` deliveries per `perMs`. */
 export interface Rate {
   /** From 1 to 1,000,000, and at most 100,000 per second. */

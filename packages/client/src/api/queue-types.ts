@@ -50,6 +50,8 @@ export interface QueueDescription {
   readonly modifiedAtMs: number;
   /** When the queue was paused, as a Unix timestamp in milliseconds, or `undefined` if it is not paused. */
   readonly pausedAtMs?: number | undefined;
+  /** The number of paused message groups. Absent if there are none. */
+  readonly pausedGroups?: number;
   /**
    * The id of the Raft group that holds the queue's messages, unless it is group 0 or the queue has partitions. See
    * {@link GroupStatus}.

@@ -11,7 +11,10 @@ const INTERRUPTIONS_LEVEL = 10;
 const AWAITED_ENDS_LEVEL = 10;
 
 /** The protocol version that introduced each feature whose fields an older node would ignore. */
-const FEATURE_VERSIONS = { "selections of dead letters": 25 } as const;
+const FEATURE_VERSIONS = {
+  "selections of dead letters": 25,
+  "changes of single message groups": 25,
+} as const;
 
 /** A feature that some supported nodes lack, as an error message names it. */
 export type NewFeature = keyof typeof FEATURE_VERSIONS;

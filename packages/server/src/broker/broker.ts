@@ -96,6 +96,8 @@ export interface QueueDescription {
   readonly modifiedAtMs: number;
   /** Wall-clock time in ms at which the queue was paused, or undefined if it is not paused. */
   readonly pausedAtMs: number | undefined;
+  /** The number of paused message groups. Absent if there are none. */
+  readonly pausedGroups?: number;
   /** The data group that holds the queue's messages. It is absent for a queue in group 0 or with partitions. */
   readonly raftGroup?: number;
   /** The partitions that may have messages, oldest first. It is absent if the queue has never been partitioned. */

@@ -339,6 +339,7 @@ export function toDescribeQueueResponse(
     attributes: toAttributes(description.attributes),
     tags: { ...tags },
     awsAttributes: awsAttributeNames(description.extra),
+    pausedGroups: description.pausedGroups ?? 0,
     hasOwnRetention: hasOwnRetention(new Map(Object.entries(description.extra))),
     available,
     inFlight,

@@ -109,6 +109,7 @@ export class QueueDescriber {
       createdAtMs: view.createdAtMs,
       modifiedAtMs: view.modifiedAtMs,
       pausedAtMs: this.#pauses?.pausedAtMs(view.id),
+      ...(jobs?.pausedGroups && { pausedGroups: jobs.pausedGroups.length }),
     };
   }
 }
