@@ -31,6 +31,7 @@ import type {
 } from "./api/export-types.ts";
 import type { FanOutResult } from "./api/fan-out-types.ts";
 import type { FindOptions, FoundPage } from "./api/find-types.ts";
+import type { GroupList, ListGroupsOptions } from "./api/group-list-types.ts";
 import type {
   Explanation,
   ListQueueStatsOptions,
@@ -384,6 +385,10 @@ class PooledClient implements ClusterClient {
     options: CallOptions = {},
   ): Promise<void> {
     return removeMessages(this.#admin, name, handles, options);
+  }
+
+  listGroups(name: string, options: ListGroupsOptions = {}): Promise<GroupList> {
+    return this.#inspector.listGroups(name, options);
   }
 
   listWorkers(name: string, options: ListWorkersOptions = {}): Promise<WorkerList> {

@@ -66,6 +66,7 @@ export type {
 export type { FanOut, FanOutMessage, FanOutResult, FanOutTarget } from "./api/fan-out-types.ts";
 export type { Filter, FilterCondition } from "./api/filter-types.ts";
 export type { FindOptions, FoundMessage, FoundPage, SearchGap } from "./api/find-types.ts";
+export type { GroupList, ListedGroup, ListGroupsOptions } from "./api/group-list-types.ts";
 export type {
   Explanation,
   FailedAttempt,

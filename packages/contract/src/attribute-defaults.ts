@@ -133,6 +133,7 @@ function isLimiting({ inFlight = 0, rate }: LimitFields): boolean {
   return inFlight > 0 || rate !== undefined;
 }
 
-function effectiveLimit({ inFlight = 0, rate }: LimitFields): LimitFields {
+/** Fills in the defaults of a valid limit, and leaves out the parts that are off. */
+export function effectiveLimit({ inFlight = 0, rate }: LimitFields): LimitFields {
   return { ...(inFlight > 0 && { inFlight }), ...(rate && { rate: rateWithDefaults(rate) }) };
 }

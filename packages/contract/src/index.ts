@@ -17,6 +17,7 @@ export type { JobFields, LimitFields, RateFields, RetryFields } from "./attribut
 export {
   defaultAttempts,
   effectiveJobAttributes,
+  effectiveLimit,
   FAIRNESS_DEFAULTS,
   FIFO_DEFAULTS,
   isShorterRetention,

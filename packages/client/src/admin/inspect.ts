@@ -1,14 +1,17 @@
 /** The read-only inspection calls: peek at messages, find them, explain a message and list queue statistics. */
 
 import {
+  effectiveLimit,
   type HistoryCoverage,
   KQueueyError,
+  type MessageGroup,
   type PeekedMessage as PeekedMessageMessage,
   RELAXED_LIMITS,
   type QueueStats as StatsMessage,
 } from "@kqueuey/contract";
 import type { DeadLetterSelection } from "../api/dead-letter-types.ts";
 import type { FindOptions, FoundPage } from "../api/find-types.ts";
+import type { GroupList, ListedGroup, ListGroupsOptions } from "../api/group-list-types.ts";
 import type {
   Explanation,
   ListQueueStatsOptions,
@@ -81,6 +84,10 @@ const FIND: RulesOf<FindOptions> = {
   sinceMs: integerInRange({ min: 0, max: Number.MAX_SAFE_INTEGER }),
   untilMs: integerInRange({ min: 1, max: Number.MAX_SAFE_INTEGER }),
   cursor: isString,
+};
+const GROUPS: RulesOf<ListGroupsOptions> = {
+  ...CALL_RULES,
+  groupId: (id) => (typeof id === "string" && id !== "" ? undefined : "a non-empty string"),
 };
 const WORKERS: RulesOf<ListWorkersOptions> = { ...CALL_RULES, after: isString };
 const HISTORY: RulesOf<QueueHistoryOptions> = { ...CALL_RULES, queue: isString };
@@ -206,6 +213,13 @@ export class Inspector {
     };
   }
 
+  async listGroups(name: string, given: ListGroupsOptions): Promise<GroupList> {
+    const options = checkOptions("listGroups", given, GROUPS);
+    const request = { queue: checkQueueName(name), groupId: options.groupId ?? "" };
+    const { groups, hasMore } = await this.#admin.exchange("listMessageGroups", request, options);
+    return { groups: groups.map(listedGroupOf), hasMore };
+  }
+
   async listWorkers(queue: string, given: ListWorkersOptions): Promise<WorkerList> {
     if (queue === "*") return this.#listClusterWorkers(given);
     const options = checkOptions("listWorkers", given, CALL_RULES);
@@ -287,6 +301,25 @@ function statsOf(stats: StatsMessage | undefined): QueueStats {
   };
 }
 
+function listedGroupOf(group: MessageGroup): ListedGroup {
+  const { groupId, messages, inFlight, isPaused, limitedBy, limit } = group;
+  return {
+    groupId,
+    messages,
+    inFlight,
+    isPaused,
+    ...(limitedBy !== "" && { limitedBy }),
+    ...remainderOf(group),
+    ...(limit && { limit: effectiveLimit(limit) }),
+  };
+}
+
+function remainderOf({
+  remainingMs,
+}: Pick<MessageGroup, "remainingMs">): Pick<ListedGroup, "remainingMs"> {
+  return remainingMs === undefined ? {} : { remainingMs: Number(remainingMs) };
+}
+
 function coverageOf(history: HistoryCoverage | undefined): Pick<PeekedPage, "history"> {
   if (history === undefined) return {};
   return { history: { sinceMs: Number(history.sinceMs), evicted: Number(history.evicted) } };
@@ -295,7 +328,7 @@ function coverageOf(history: HistoryCoverage | undefined): Pick<PeekedPage, "his
 const encoder = new TextEncoder();
 
 function peekedOf(message: PeekedMessageMessage): PeekedMessage {
-  const { messageId: id, body, firstReceivedAtMs, remainingMs, finished } = message;
+  const { messageId: id, body, firstReceivedAtMs, remainingMs, finished, restriction } = message;
   const { state, bodyLength, traceHeader, sender, receiveCount } = message;
   const { groupId, deduplicationId, deadLetterSource, isLost, lastFailure } = message;
   return {
@@ -314,6 +347,9 @@ function peekedOf(message: PeekedMessageMessage): PeekedMessage {
     firstReceivedAtMs: firstReceivedAtMs === undefined ? undefined : Number(firstReceivedAtMs),
     attempts: receiveCount,
     remainingMs: remainingMs === undefined ? undefined : Number(remainingMs),
+    ...(restriction && {
+      restriction: { reason: restriction.reason, ...remainderOf(restriction) },
+    }),
     groupId,
     deduplicationId,
     deadLetterSource,

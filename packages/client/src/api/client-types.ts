@@ -17,6 +17,7 @@ import type {
 import type { ExportedPage, ExportOptions, ImportedMessage, ImportResult } from "./export-types.ts";
 import type { FanOut, FanOutResult, FanOutTarget } from "./fan-out-types.ts";
 import type { FindOptions, FoundPage } from "./find-types.ts";
+import type { GroupList, ListGroupsOptions } from "./group-list-types.ts";
 import type {
   Explanation,
   ListQueueStatsOptions,
@@ -229,6 +230,8 @@ export interface ClusterClient extends AsyncDisposable {
    * text. A call stops after about 10,000 messages or 100 matches, and returns what it left out and a cursor.
    */
   findMessages(text: string, options?: FindOptions): Promise<FoundPage>;
+  /** Lists up to 1,000 message groups of a queue: the paused, held and limited ones first, and then the largest. */
+  listGroups(name: string, options?: ListGroupsOptions): Promise<GroupList>;
   /** Lists the workers of a queue or, with the name `"*"`, of all queues for which the caller has the `inspect` right. */
   listWorkers(name: string, options?: ListWorkersOptions): Promise<WorkerList>;
   /** Returns one sorted page of per-queue message counts and rates. */

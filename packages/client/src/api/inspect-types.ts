@@ -94,6 +94,13 @@ export interface PeekedMessage {
   readonly attempts: number;
   /** The milliseconds until the message's delay or lease ends. */
   readonly remainingMs: number | undefined;
+  /** Present if the message is `ready`, but a limit or its group's hold or pause keeps it from being delivered. */
+  readonly restriction?: {
+    /** One of `group_paused`, `group_held`, `group_rate`, `group_in_flight`, `queue_rate` and `queue_in_flight`. */
+    readonly reason: string;
+    /** The milliseconds until the hold ends or the rate limit allows a delivery. */
+    readonly remainingMs?: number;
+  };
   readonly groupId: string | undefined;
   readonly deduplicationId: string | undefined;
   /** For a dead letter, the name of the queue that it came from, unless that queue has been deleted. */

@@ -34,3 +34,10 @@ export function keyText(key: Key): string {
   // Each argument is truncated to its low 16 bits.
   return String.fromCharCode(a, a >>> 16, b, b >>> 16, c, c >>> 16, d, d >>> 16);
 }
+
+/** Returns the 16 bytes of the key from which `keyText` has made this string. */
+export function keyBytesOf(text: string): Uint8Array {
+  const bytes = new Uint8Array(KEY_BYTES);
+  for (let at = 0; at < KEY_BYTES; at++) bytes[at] = text.charCodeAt(at >> 1) >> (8 * (at % 2));
+  return bytes;
+}

@@ -7,6 +7,7 @@ import type {
   FollowedPage,
   FollowQuery,
   GroupBacklog,
+  GroupCandidate,
   MessageView,
   PeekOrder,
   QueueId,
@@ -14,6 +15,7 @@ import type {
   QueueStats,
   RecordedSource,
   ResendOptions,
+  Restriction,
   Sequence,
   SequenceRange,
   StoredMessage,
@@ -53,8 +55,12 @@ type MessageGroupQuery =
   | {
       readonly kind: "groupBacklogs";
       readonly queueId: QueueId;
+      /** At most `BACKLOG_KEYS_MAX`. */
       readonly keys: readonly Uint8Array[];
     };
+
+/** The maximum number of keys in a `groupBacklogs` query. A leader of release 2.0.0 cannot decode more. */
+export const BACKLOG_KEYS_MAX = 50;
 
 /** The queries about recorded sources. If the leader runs release 2.0.0, their result is `unsupported`. */
 type SourceQuery =
@@ -167,6 +173,8 @@ export interface InspectedMessage {
   readonly record: Uint8Array | undefined;
   /** The length of the complete body. */
   readonly bodyLength: number;
+  /** In a peek, what keeps a ready message from being leased. A leader of release 2.0.0 does not report it. */
+  readonly restriction?: Restriction;
 }
 
 /** The statistics of one queue. */
@@ -316,7 +324,12 @@ export type InspectResult =
   | ({ readonly kind: "followed" } & FollowedPage)
   | {
       readonly kind: "largestGroups";
-      readonly groups: readonly { readonly groupId: string; readonly messages: number }[];
+      readonly groups: readonly {
+        readonly groupId: string;
+        readonly messages: number;
+        /** A leader of release 2.0.0 does not report it, and returns only the 50 largest groups. */
+        readonly standing?: GroupCandidate["standing"];
+      }[];
       readonly hasMore: boolean;
     }
   | { readonly kind: "groupBacklogs"; readonly groups: readonly GroupBacklog[] }

@@ -221,9 +221,17 @@ export class Inspector {
       return;
     }
     const { messages: views, nextAfter } = peeked;
-    this.#readMessages(views, { bodyBytes, reply }, (messages) =>
-      respond({ kind: "peeked", messages, nextAfter }),
+    const { messageGroups } = this.#deps.machine();
+    const restrictions = views.map(({ sequence }) =>
+      messageGroups.restrictionOf(queueId, sequence),
     );
+    this.#readMessages(views, { bodyBytes, reply }, (read) => {
+      const messages = read.map((message, at) => {
+        const restriction = restrictions[at];
+        return restriction === undefined ? message : { restriction, ...message };
+      });
+      respond({ kind: "peeked", messages, nextAfter });
+    });
   }
 
   #export(
@@ -261,10 +269,10 @@ export class Inspector {
     }
     const views = largest.groups.map(({ sample }) => sample);
     this.#readMessages(views, { bodyBytes: 0, reply }, (samples) => {
-      const groups = largest.groups.flatMap(({ messages }, at) => {
+      const groups = largest.groups.flatMap(({ messages, standing }, at) => {
         const record = samples[at]?.record;
         const groupId = record && readBodyRecord(record)?.groupId;
-        return groupId === undefined ? [] : { groupId, messages };
+        return groupId === undefined ? [] : { groupId, messages, standing };
       });
       const hasMore = largest.hasMore || groups.length < views.length;
       respond({ kind: "largestGroups", groups, hasMore });

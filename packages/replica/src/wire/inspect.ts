@@ -24,7 +24,6 @@ import {
   zeroAs,
 } from "@kqueuey/base";
 import {
-  LISTED_GROUPS_MAX,
   PEEK_ORDERS,
   queueId,
   RECORDED_SOURCE,
@@ -34,6 +33,7 @@ import {
   sequence,
 } from "@kqueuey/queue";
 import {
+  BACKLOG_KEYS_MAX,
   type InspectQuery,
   type InspectResult,
   QUEUE_STATS_SORTS,
@@ -79,7 +79,7 @@ export const INSPECT_QUERY: Codec<InspectQuery> = union<InspectQuery>({
   stats: [3, STATS_FIELDS],
   history: [16, { queueId: zeroAs(0, u48, queueId) }],
   largestGroups: [30, { queueId: QUEUE_ID }],
-  groupBacklogs: [31, { queueId: QUEUE_ID, keys: list(u16, GROUP_KEY, LISTED_GROUPS_MAX) }],
+  groupBacklogs: [31, { queueId: QUEUE_ID, keys: list(u16, GROUP_KEY, BACKLOG_KEYS_MAX) }],
   peekGroup: [32, { groupKey: GROUP_KEY, ...PEEK_FIELDS }],
   ownerStats: [33, STATS_FIELDS],
   find: [34, { queueId: QUEUE_ID, id: MESSAGE_ID }],

@@ -2,7 +2,7 @@
  * The read-only part of `Broker`: peeking at messages, explaining them and listing queue statistics. No call leases a
  * message.
  */
-import type { BodyAttribute, FinishOutcome } from "@kqueuey/queue";
+import type { BodyAttribute, FinishOutcome, Limit, Restriction } from "@kqueuey/queue";
 import type { ActiveLimit, JobHolder } from "@kqueuey/replica";
 import type { CallContext } from "./call-context.ts";
 import type { DeadLetterSelection } from "./dead-letter-api.ts";
@@ -74,6 +74,14 @@ export interface PeekedMessage {
   readonly finished?: FinishedDetails | undefined;
   /** Set for a message in flight. */
   readonly heldBy?: JobHolder | undefined;
+  /** Set for a ready message that cannot be delivered now. */
+  readonly restriction?: MessageRestriction | undefined;
+}
+
+/** A limit, or the hold or pause of a message group, that keeps a ready message from being delivered. */
+export interface MessageRestriction {
+  readonly reason: Restriction["reason"];
+  readonly remainingMs: number | undefined;
 }
 
 /** How a message finished. The fields are those of the protobuf message. */
@@ -237,7 +245,7 @@ export interface InspectApi {
     messageId: string,
     mayRead?: (queue: string) => boolean,
   ): Promise<Explanation>;
-  /** Returns the largest groups if `groupId` is empty, and otherwise that group if it has messages. */
+  /** Lists the groups if `groupId` is empty. Otherwise returns that group, unless there is nothing to report of it. */
   listMessageGroups(
     context: CallContext,
     queue: string,
@@ -283,12 +291,15 @@ export interface MessageGroup {
   /** The messages in any state. */
   readonly messages: number;
   readonly inFlight: number;
-  /** What holds back the group's waiting messages, apart from the limit of the whole queue. */
-  readonly limitedBy: "rate" | "in_flight" | "hold" | undefined;
+  readonly isPaused: boolean;
+  /** The group's own limit. */
+  readonly limit: Limit | undefined;
+  /** The group's pause or hold, or else the limit that holds back its waiting messages. The queue's does not count. */
+  readonly limitedBy: "pause" | "hold" | "rate" | "in_flight" | undefined;
   readonly remainingMs: number | undefined;
 }
 
-/** Message groups, largest first. */
+/** The paused, the held, the limited and then the other message groups, each largest first. */
 export interface MessageGroupList {
   readonly groups: readonly MessageGroup[];
   readonly hasMore: boolean;

@@ -7,7 +7,7 @@ import { decodeSyncQueue } from "../../format/catalogue/sync-commands.ts";
 import { COMMAND } from "../../format/commands/command.ts";
 import { readReleaseJobs } from "../../format/commands/job-commands.ts";
 import type { Key } from "../../format/keys.ts";
-import { KEY_BYTES, KEY_WORDS, keyText, readKey } from "../../format/keys.ts";
+import { KEY_WORDS, keyBytesOf, keyText, readKey } from "../../format/keys.ts";
 import { readHoldGroups } from "../../format/limits/hold-groups-command.ts";
 import { fieldsOf } from "../../format/routing/addressing.ts";
 import type { Core } from "../../state/core.ts";
@@ -89,15 +89,7 @@ export function holdsOf(
     .filter(({ heldUntil }) => heldUntil > core.now)
     .map(({ key: group, heldUntil }) => ({
       group: `${publicId}/${group}`,
-      groupKey: bytesOf(group),
+      groupKey: keyBytesOf(group),
       untilMs: heldUntil,
     }));
-}
-
-/** Reverses `keyText`, which packs two bytes into each character. */
-function bytesOf(text: string): Uint8Array {
-  return Uint8Array.from(
-    { length: KEY_BYTES },
-    (_, at) => text.charCodeAt(at >> 1) >> (8 * (at % 2)),
-  );
 }

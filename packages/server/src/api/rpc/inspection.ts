@@ -172,7 +172,7 @@ export function toPeekedMessage(
 ): MessageInitShape<typeof PeekedMessageSchema> {
   const { messageId, state, body, bodyLength, sender, receiveCount, isLost } = message;
   const { traceHeader, firstReceivedAtMs, remainingMs, finished } = message;
-  const { groupId, deduplicationId, deadLetterSource, lastFailure } = message;
+  const { groupId, deduplicationId, deadLetterSource, lastFailure, restriction } = message;
   const text = textOf(body, bodyLength);
   return {
     messageId,
@@ -193,6 +193,11 @@ export function toPeekedMessage(
     isDeadLetter: message.isDeadLetter,
     deadLetterSource,
     heldBy: toRunning(message.heldBy),
+    restriction: restriction && {
+      reason: restriction.reason.replaceAll("-", "_"),
+      remainingMs:
+        restriction.remainingMs === undefined ? undefined : wholeMs(restriction.remainingMs),
+    },
     publishId: message.publishId,
     lastFailure,
     job: message.job && toJobDetails(message.job),

@@ -5,7 +5,7 @@
 
 import type { GroupId } from "@kqueuey/base";
 import { KQueueyError, managedQueueNameOf } from "@kqueuey/contract";
-import type { JobView, PeekOrder } from "@kqueuey/queue";
+import type { JobView, PeekOrder, Restriction } from "@kqueuey/queue";
 import { queueId as asQueueId, messageId, readBodyRecord, sequence } from "@kqueuey/queue";
 import { type InspectedMessage, METADATA_GROUP, QUEUE_STATS_SORTS } from "@kqueuey/replica";
 import { forEachInBatches } from "../batches.ts";
@@ -28,6 +28,7 @@ import { readSelectedPages, resolveSelection } from "../dead-letters/selection.t
 import type {
   Explanation,
   InspectApi,
+  MessageRestriction,
   PeekedMessage,
   PeekedPage,
   PeekedState,
@@ -168,10 +169,7 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
             : undefined,
         isSubscribed: this.#isSubscribed(queue),
         waitsForSlot: seen?.view.job?.waitsForSlot,
-        restriction: restriction && {
-          reason: restriction.reason,
-          remainingMs: this.#remainingMs(where.group, restriction.untilMs),
-        },
+        restriction: restriction && this.#describeRestriction(where.group, restriction),
         blocker,
         hidesWorkers: !isReadable,
         deadLetterQueue,
@@ -328,7 +326,7 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
 
   #toPeekedMessage(
     { group }: Holder,
-    { view, record, bodyLength }: InspectedMessage,
+    { view, record, bodyLength, restriction }: InspectedMessage,
     owner: Owner | undefined,
   ): PeekedMessage {
     const read = record === undefined ? undefined : readBodyRecord(record);
@@ -352,6 +350,7 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
       publishId: publish && messageId(secret, asQueueId(publish.queue), sequence(publish.sequence)),
       isLost: read === undefined,
       lastFailure: view.failure === "" ? undefined : view.failure,
+      ...(restriction && { restriction: this.#describeRestriction(group, restriction) }),
       ...(view.job !== undefined && {
         job: this.#jobDetails(group, view.job, read?.deduplicationId),
       }),
@@ -390,6 +389,10 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
       state: state === "in-flight" ? "in_flight" : state,
       remainingMs: this.#remainingMs(group, untilMs),
     };
+  }
+
+  #describeRestriction(group: GroupId, { reason, untilMs }: Restriction): MessageRestriction {
+    return { reason, remainingMs: this.#remainingMs(group, untilMs) };
   }
 
   #remainingMs(group: GroupId, untilMs: number | undefined): number | undefined {

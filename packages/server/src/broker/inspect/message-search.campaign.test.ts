@@ -84,22 +84,24 @@ test.each([
           groupId: "bob",
           messages: 2,
           inFlight: 1,
+          isPaused: false,
           limitedBy: "rate",
           remainingMs: expect.closeTo(60_000, -4),
         },
-        { groupId: "ada", messages: 1, inFlight: 1 },
+        { groupId: "ada", messages: 1, inFlight: 1, isPaused: false },
       ],
       hasMore: false,
     });
   },
 );
 
-test("a group that is not among the 50 largest is found by its name", async () => {
+test("a group that is not among the 1,000 largest is found by its name", async () => {
   const { broker } = await setUp("q");
-  const larger = Array.from({ length: 100 }, (_, at) => text("x", { groupId: `g${at % 50}` }));
-  await broker.send(call, "q", [text("x", { groupId: "small" }), ...larger]);
+  const larger = Array.from({ length: 1_000 }, (_, at) => text("x", { groupId: `g${at}` }));
+  for (const batch of [[text("x", { groupId: "small" })], larger, larger])
+    await broker.send(call, "q", batch);
   const { groups, hasMore } = await broker.listMessageGroups(call, "q", "");
-  expect([groups.length, groups.at(-1)?.messages, hasMore]).toEqual([50, 2, true]);
+  expect([groups.length, groups.at(-1)?.messages, hasMore]).toEqual([1_000, 2, true]);
   expect((await broker.listMessageGroups(call, "q", "small")).groups).toMatchObject([
     { messages: 1 },
   ]);

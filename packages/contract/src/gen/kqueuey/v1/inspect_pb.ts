@@ -554,7 +554,7 @@ export type ListMessageGroupsRequest = Message<"kqueuey.v1.ListMessageGroupsRequ
   queue: string;
 
   /**
-   * Returns only this group, if it has messages.
+   * Returns only this group, if it has messages, a pause, a hold or a limit of its own.
    */
   groupId: string;
 };
@@ -571,12 +571,13 @@ export const ListMessageGroupsRequestSchema: GenMessage<ListMessageGroupsRequest
  */
 export type ListMessageGroupsResponse = Message<"kqueuey.v1.ListMessageGroupsResponse"> & {
   /**
-   * Largest first.
+   * The paused, the held, the limited and then the other groups, each largest first. A limited group has a limit of its
+   * own, or has reached `group_limit`. A node of 2.0.0 returns only the 50 largest groups.
    */
   groups: MessageGroup[];
 
   /**
-   * True if the queue has groups that are not listed.
+   * True if the queue may have groups that are not listed.
    */
   hasMore: boolean;
 };
@@ -602,7 +603,7 @@ export type MessageGroup = Message<"kqueuey.v1.MessageGroup"> & {
   inFlight: number;
 
   /**
-   * What holds back the group's waiting messages: its `rate` or `in_flight` limit, a `hold`, or empty.
+   * What holds the group back: a `pause`, a `hold`, its `rate` or `in_flight` limit, or empty.
    */
   limitedBy: string;
 
@@ -1095,7 +1096,7 @@ export const InspectService: GenService<{
     output: typeof GetQueueHistoryResponseSchema;
   },
   /**
-   * Returns the 50 message groups with the most messages, or one group. Errors: QUEUE_NOT_FOUND, UNSUPPORTED.
+   * Returns up to 1,000 message groups of a queue, or one group. Errors: QUEUE_NOT_FOUND, UNSUPPORTED.
    *
    * @generated from rpc kqueuey.v1.InspectService.ListMessageGroups
    */
