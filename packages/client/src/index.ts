@@ -101,6 +101,8 @@ export type {
   RawMessage,
 } from "./api/new-message.ts";
 export type {
+  CancelAllOptions,
+  CancelledMessages,
   CancelOptions,
   CancelOutcome,
   Completion,

@@ -118,6 +118,7 @@ export const METHOD = {
   getQueueHealth: 74,
   describeDeadLetters: 75,
   deleteDeadLetters: 76,
+  cancelMessages: 80,
 } as const;
 
 /** The name of a stream method. */

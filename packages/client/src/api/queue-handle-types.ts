@@ -77,6 +77,11 @@ export interface QueueHandle<
   messages(options?: MessagesOptions): AsyncGenerator<Message<Received>, void, undefined>;
   /** Removes a waiting message or a dead letter. It interrupts a handler only with the option `running`. */
   cancel(target: MessageTarget | KeyTarget, options?: CancelOptions): Promise<CancelOutcome>;
+  /**
+   * Cancels all messages that a message group has in this queue now, and counts those that stay. If the call is
+   * interrupted, the error's `details` has the counts so far, and the call can be repeated.
+   */
+  cancelAll(options: CancelAllOptions): Promise<CancelledMessages>;
   /** Changes when a waiting message becomes available. Its retention period restarts at the new time. */
   reschedule(
     target: MessageTarget | KeyTarget,
@@ -280,6 +285,28 @@ export interface RescheduleOptions extends CallOptions {
    * option, rescheduling a waiting parent fails with `UNSAFE`. Default: `false`.
    */
   readonly acceptIncomplete?: boolean | undefined;
+}
+
+/** Options of {@link QueueHandle.cancelAll}. */
+export interface CancelAllOptions extends CallOptions {
+  /** The message group whose messages are cancelled. */
+  readonly groupId: string;
+  /** Also cancels the messages that workers hold, as the same option of `cancel` does. Default: `false`. */
+  readonly running?: boolean | undefined;
+  /** Also deletes the dead letters that this queue has for the group. Default: `false`. */
+  readonly deadLetters?: boolean | undefined;
+  /** The time limit of the whole call in milliseconds. By default, each of its requests has the client's limit. */
+  readonly timeoutMs?: number | undefined;
+}
+
+/** The result of {@link QueueHandle.cancelAll}. */
+export interface CancelledMessages {
+  /** The number of messages that the call has cancelled, including dead letters. */
+  readonly cancelled: number;
+  /** The number of the group's messages that stay because a worker holds them. */
+  readonly running: number;
+  /** The number of the group's messages that stay because they are on their way to another queue. */
+  readonly moving: number;
 }
 
 /** Options of {@link QueueHandle.cancel}. */

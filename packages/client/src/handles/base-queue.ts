@@ -3,6 +3,8 @@ import { isRecord } from "@kqueuey/contract";
 import type { QueueCalls } from "../admin/queue-calls.ts";
 import type { NewMessage } from "../api/new-message.ts";
 import type {
+  CancelAllOptions,
+  CancelledMessages,
   CancelOptions,
   CancelOutcome,
   Completion,
@@ -41,6 +43,7 @@ import {
   type RulesOf,
 } from "../validation/arguments.ts";
 import { rejectUnknownOptions, withoutIndex } from "../validation/unknown-options.ts";
+import { cancelAll } from "./cancel-all.ts";
 import { cancelMessage, redriveMessage, rescheduleMessage } from "./message-changes.ts";
 
 const COMPLETION: RulesOf<Completion> = {
@@ -91,6 +94,10 @@ export abstract class BaseQueue {
 
   cancel(target: MessageTarget | KeyTarget, options: CancelOptions = {}): Promise<CancelOutcome> {
     return cancelMessage(this.#deps.calls, target, options);
+  }
+
+  cancelAll(options: CancelAllOptions): Promise<CancelledMessages> {
+    return cancelAll(this.#deps.calls, options);
   }
 
   reschedule(

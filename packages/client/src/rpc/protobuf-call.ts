@@ -41,6 +41,7 @@ const METHODS: Readonly<Record<ProtobufMethod, Pick<Call<unknown>, "mutates">>> 
   listClusterWorkers: { mutates: false },
   listWorkers: { mutates: false },
   cancelMessage: { mutates: true },
+  cancelMessages: { mutates: true },
   rescheduleMessage: { mutates: true },
   retryMessage: { mutates: true },
   deleteDeadLetters: { mutates: true },

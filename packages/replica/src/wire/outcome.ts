@@ -20,6 +20,7 @@ import {
   encodeOriginals,
   JOB_RESULTS,
   queueId,
+  SCAN_PROGRESS,
   sequence,
   TASK_ID_BYTES,
 } from "@kqueuey/queue";
@@ -39,6 +40,7 @@ const JOB = 17;
 /** A group reports the originals of duplicates, with this outcome or with `HAS_ORIGINALS`. */
 const DELIVERED_DUPLICATES = 18;
 const KEYED = 19;
+const SCANNED = 20;
 /** A flag of a `sent` outcome: the sequence number of each message follows. */
 const HAS_SEQUENCES = 2;
 /**
@@ -121,6 +123,11 @@ export function encodeOutcome(writer: ByteWriter, outcome: Plain): void {
       writer.u8(JOB);
       encodeJob(writer, outcome);
       return;
+    case "scanned":
+      writer.u8(SCANNED);
+      SCAN_PROGRESS.write(writer, outcome);
+      writer.u8(outcome.replayed ? 1 : 0);
+      return;
     case "move":
       writer.u8(MOVE);
       writer.raw(outcome.taskId);
@@ -201,6 +208,10 @@ export function decodeOutcome(reader: ByteReader): Plain | undefined {
       return { kind: "delivered", results: reader.blob(), originals: decodeOriginals(reader) };
     case JOB:
       return decodeJob(reader);
+    case SCANNED: {
+      const progress = SCAN_PROGRESS.read(reader);
+      return progress && { kind: "scanned", ...progress, replayed: reader.u8() === 1 };
+    }
     case MOVE: {
       const taskId = reader.raw(TASK_ID_BYTES).slice();
       const moved = reader.u48();

@@ -3,7 +3,7 @@ import { KQueueyError } from "@kqueuey/contract";
 import type { CallContext } from "../broker/broker.ts";
 import { completeAccepted } from "../broker/follow-ups/failed-completions.ts";
 import type { FollowUpMessage, JobApi, QueueAccessCheck, Schedule } from "../broker/job-api.ts";
-import { auditAccess } from "./audit/call-audit.ts";
+import { auditAccess, auditChange } from "./audit/call-audit.ts";
 import type { Authorizer } from "./authorizer.ts";
 import { authorizeAgain, type GuardCall } from "./call-guard.ts";
 import { effectiveLeases } from "./limits/effective-leases.ts";
@@ -69,6 +69,7 @@ function guardMessageCalls(
     cancelMessage: guarded("cancelMessage", cancelAndAudit(broker, authorizer), {
       checksSender: (...[target]) => "messageId" in target || "key" in target,
     }),
+    cancelMessages: guarded("cancelMessages", cancelGroupAndAudit(broker, authorizer)),
     retryMessage: guarded("retryMessage", (context, queue, target) =>
       broker.retryMessage(context, queue, target, checkRetry(authorizer, context, queue)),
     ),
@@ -122,6 +123,24 @@ function cancelAndAudit(broker: JobApi, authorizer: Authorizer): JobApi["cancelM
       if (!isOwn) auditAccess(authorizer, { context, what: "cancelMessage", on: queue }, error);
     };
     done.then((outcome) => outcome === "cancelled" && record(), record);
+    return done;
+  };
+}
+
+/** Audits every call, because a caller can pass a cursor without having made a first call. */
+function cancelGroupAndAudit(broker: JobApi, authorizer: Authorizer): JobApi["cancelMessages"] {
+  const what = "cancelMessages";
+  return (context, queue, query) => {
+    const done = broker.cancelMessages(context, queue, query, {
+      allows: (store) => authorizer.authorize(context, what, store) === undefined,
+      check: (store) => {
+        const rejection = authorizeAgain(authorizer, context, what, store);
+        if (rejection !== undefined) throw rejection;
+      },
+    });
+    const record = (error?: unknown): void =>
+      auditChange(authorizer, { context, what, on: queue }, query, error);
+    done.then(() => record(), record);
     return done;
   };
 }

@@ -20,6 +20,7 @@ import { getQueueHistory } from "./inspect/queue-samples.ts";
 import { listClusterWorkers, listWorkers } from "./inspect/queue-workers.ts";
 import { ReceiptActions } from "./leases/receipt-actions.ts";
 import { Receiver, type ReceiverDeps } from "./leases/receiver.ts";
+import { cancelMessages } from "./message-changes/group-cancellation.ts";
 import { MessageChanges } from "./message-changes/message-changes.ts";
 import { MessageExports } from "./moves/message-exports.ts";
 import { MessageImports } from "./moves/message-imports.ts";
@@ -83,6 +84,7 @@ export function createEngineBroker(engine: NodeEngine, deps: EngineBrokerDeps): 
     describeDeadLetters: (context, queue, query, access) =>
       describeDeadLetters(calls, context, queue, { query, access }),
     deleteDeadLetters: (...args) => deleteDeadLetters(calls, ...args),
+    cancelMessages: (...args) => cancelMessages(calls, ...args),
     getResult: (...args) => readResults(calls, ...args),
     listWorkers: (...args) => listWorkers(calls, ...args),
     listClusterWorkers: (...args) => listClusterWorkers(calls, ...args),

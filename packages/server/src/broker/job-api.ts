@@ -2,6 +2,7 @@
 
 import type { HotChildCounts, KQueueyError } from "@kqueuey/contract";
 import type { CallContext } from "./call-context.ts";
+import type { CancelApi } from "./cancel-api.ts";
 import type { DeadLetterSelection } from "./dead-letter-api.ts";
 import type { ExportApi } from "./export-api.ts";
 import type { NewMessage } from "./new-message.ts";
@@ -179,7 +180,7 @@ export interface SchedulePage {
 }
 
 /** The broker's job control calls. */
-export interface JobApi extends ExportApi {
+export interface JobApi extends CancelApi, ExportApi {
   /** Removes a waiting message, or a dead letter that is in `queue` or came from it. */
   cancelMessage(
     context: CallContext,

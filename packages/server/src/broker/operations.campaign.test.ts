@@ -69,6 +69,7 @@ const EXPECTED: Readonly<Record<keyof Broker, Expected>> = {
   getQueueHistory: ["see", METADATA, "look", "refused", "q"],
   clusterStatus: ["key", "", "", "refused", ""],
   cancelMessage: ["receive", "DeleteMessage", "change_message", "refused", "q"],
+  cancelMessages: ["receive", "DeleteMessage", "change_message", "always", "q"],
   rescheduleMessage: ["receive", "ChangeMessageVisibility", "change_message", "refused", "q"],
   retryMessage: ["manage", "StartMessageMoveTask", "change_message", "always", "q"],
   exportMessages: ["receive", "ReceiveMessage", "look", "always", "q"],
@@ -149,6 +150,10 @@ const ARGUMENTS: { readonly [Name in keyof Broker]: BrokerArguments<Name> } = {
   findMessages: [{ text: "x", queues: [] }],
   clusterStatus: [],
   cancelMessage: ["q", { messageId }],
+  cancelMessages: [
+    "q",
+    { groupId: "g", includesRunning: false, includesDeadLetters: false, cursor: "" },
+  ],
   rescheduleMessage: ["q", { target: { messageId }, delayMs: 0 }],
   retryMessage: ["q", messageId],
   exportMessages: ["q", { after: "", limit: 1 }],

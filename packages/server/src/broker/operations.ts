@@ -158,6 +158,13 @@ export const OPERATIONS: Readonly<Record<keyof Broker, Operation>> = {
     actions: ["StartMessageMoveTask"],
     metric: "change_message",
   },
+  /** For dead letters, it also needs its permission on the queues that hold them. Every call is audited. */
+  cancelMessages: {
+    on: "queue",
+    needs: "receive",
+    actions: ["DeleteMessage"],
+    metric: "change_message",
+  },
   rescheduleMessage: {
     on: "queue",
     needs: "receive",

@@ -98,6 +98,7 @@ export const NATIVE: Readonly<Record<MethodName, Row>> = {
   rescheduleMessage: ["rescheduleMessage", { queue, messageId: "x", delayMs: 1_000 }],
   retryMessage: ["retryMessage", { queue, messageId: "x" }],
   exportMessages: ["exportMessages", { queue }],
+  cancelMessages: ["cancelMessages", { queue, groupId: "g" }],
   removeMessages: ["removeMessages", { queue }],
   importMessages: ["importMessages", { queue }],
   lockExport: ["lockExport", { queue }],

@@ -67,6 +67,16 @@ export const JOB_HANDLERS: Handlers<JobMethod> = {
     };
     return { outcome: await broker.cancelMessage(context, queue, which) };
   },
+  async cancelMessages(
+    broker,
+    caller,
+    { queue, groupId, running, deadLetters, cursor, requestId },
+  ) {
+    const context = contextFor(caller, queue, requestId);
+    checkTextId("group_id", groupId);
+    const query = { groupId, includesRunning: running, includesDeadLetters: deadLetters, cursor };
+    return broker.cancelMessages(context, queue, query);
+  },
   async rescheduleMessage(
     broker,
     caller,

@@ -28,6 +28,11 @@ const SELECTORS: { readonly [Name in keyof Broker]?: (input: Input<Name>) => Aud
     messagesPerSecond,
   }),
   deleteDeadLetters: ({ selection }) => ({ source: selection.source }),
+  cancelMessages: ({ groupId, includesRunning, includesDeadLetters }) => ({
+    groupId,
+    running: includesRunning || undefined,
+    deadLetters: includesDeadLetters || undefined,
+  }),
   // The definition also has a message, of which nothing may be recorded.
   putSchedule: ({ definition: { timing, timeZone, missed, overlap } }) => ({
     ...timing,

@@ -115,8 +115,11 @@ async function describeOwn(
   return { ...(own ?? WITHOUT_STORE), elsewhere };
 }
 
-/** The managed queue stays the current store after `attempts` is turned off, because it keeps its dead letters. */
-function storesOf(
+/**
+ * Returns the names of the queues that store the dead letters of a queue and of its subscriptions. The managed queue
+ * stays the current store after `attempts` is turned off, because it keeps its dead letters.
+ */
+export function storesOf(
   catalogue: QueueMachine,
   { queueId, name }: CatalogueEntry,
 ): { readonly current: string | undefined; readonly all: readonly string[] } {
