@@ -25,6 +25,21 @@ export interface RateFields {
   readonly count: number;
   readonly perMs?: number | undefined;
   readonly burst?: number | undefined;
+  /** If it is `cost`, `count` and `burst` count the costs of the delivered messages. */
+  readonly unit?: string | undefined;
+}
+
+/** A rate with all its parts. A rate of deliveries has no unit, so that rates with the same effect are equal. */
+interface EffectiveRate {
+  readonly count: number;
+  readonly perMs: number;
+  readonly burst: number;
+  readonly unit?: "cost";
+}
+
+interface EffectiveLimit {
+  readonly inFlight?: number;
+  readonly rate?: EffectiveRate;
 }
 
 /** A limit on deliveries. It replaces the whole previous limit, and an empty one removes it. */
@@ -52,8 +67,10 @@ interface RetentionFields {
 }
 
 /** Job attributes in the form that the client reports. Attributes with the same effect are equal in this form. */
-type EffectiveJobAttributes = Omit<JobFields, "groupOverrides"> & {
-  readonly groupOverrides?: Readonly<Record<string, LimitFields>>;
+type EffectiveJobAttributes = Omit<JobFields, "limit" | "groupLimit" | "groupOverrides"> & {
+  readonly limit?: EffectiveLimit;
+  readonly groupLimit?: EffectiveLimit;
+  readonly groupOverrides?: Readonly<Record<string, EffectiveLimit>>;
 };
 
 /** The default attributes of a native queue, which is one that was not created through the SQS API. */
@@ -107,11 +124,16 @@ export function retryWithDefaults(retry: RetryFields): Record<keyof RetryFields,
  * Fills in the parts of a rate that are not set: a period of one second, and a burst of a twentieth of a second's
  * worth. A burst of 1 would lower a high rate, because a worker cannot ask for each token in time.
  */
-export function rateWithDefaults(rate: RateFields): Record<keyof RateFields, number> {
-  const { count, perMs: givenPerMs = 0, burst = 0 } = rate;
+export function rateWithDefaults(rate: RateFields): EffectiveRate {
+  const { count, perMs: givenPerMs = 0, burst = 0, unit } = rate;
   const perMs = givenPerMs === 0 ? 1_000 : givenPerMs;
   const defaultBurst = Math.max(1, Math.floor((count * BURST_MS) / perMs));
-  return { count, perMs, burst: burst === 0 ? defaultBurst : burst };
+  return {
+    count,
+    perMs,
+    burst: burst === 0 ? defaultBurst : burst,
+    ...(unit === "cost" && { unit }),
+  };
 }
 
 /** Fills in the defaults of valid job attributes, and leaves out the attributes that are off. */
@@ -134,6 +156,6 @@ function isLimiting({ inFlight = 0, rate }: LimitFields): boolean {
 }
 
 /** Fills in the defaults of a valid limit, and leaves out the parts that are off. */
-export function effectiveLimit({ inFlight = 0, rate }: LimitFields): LimitFields {
+export function effectiveLimit({ inFlight = 0, rate }: LimitFields): EffectiveLimit {
   return { ...(inFlight > 0 && { inFlight }), ...(rate && { rate: rateWithDefaults(rate) }) };
 }

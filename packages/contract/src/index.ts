@@ -127,6 +127,8 @@ export {
 export {
   isScheduleName,
   JOB_LIMITS,
+  RATE_UNITS,
+  rateLimitsOf,
   SCHEDULE_NAME_FORM,
 } from "./job-limits.ts";
 export type { Limits, Range } from "./limits.ts";

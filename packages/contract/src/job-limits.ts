@@ -10,6 +10,9 @@ type JobLimit =
   | "ratePerMs"
   | "ratePerSecond"
   | "rateBurst"
+  | "cost"
+  | "costRateCount"
+  | "costRatePerSecond"
   | "groupOverrides"
   | "pausedGroups"
   | "holdGroupMs"
@@ -40,6 +43,9 @@ export const JOB_LIMITS: Readonly<Record<JobLimit, Range>> = {
   ratePerMs: { min: 1, max: 2_678_400_000 },
   ratePerSecond: { min: 0, max: 100_000 },
   rateBurst: { min: 1, max: 1_000_000 },
+  cost: { min: 1, max: 1_000_000 },
+  costRateCount: { min: 1, max: 1_000_000_000 },
+  costRatePerSecond: { min: 0, max: 100_000_000 },
   groupOverrides: { min: 0, max: 1_000 },
   pausedGroups: { min: 0, max: 1_000 },
   holdGroupMs: { min: 0, max: 86_400_000 },
@@ -60,6 +66,19 @@ export const JOB_LIMITS: Readonly<Record<JobLimit, Range>> = {
   scheduleAttributes: { min: 0, max: 8 },
   scheduleListLimit: { min: 1, max: 100 },
 };
+
+/** What a rate can count. A rate without a unit counts deliveries. */
+export const RATE_UNITS = ["deliveries", "cost"] as const;
+/** One of `RATE_UNITS`. */
+export type RateUnit = (typeof RATE_UNITS)[number];
+
+/** Returns the valid ranges of a rate in this unit. */
+export function rateLimitsOf(unit: unknown): Record<"count" | "burst" | "perSecond", Range> {
+  const { rateCount, rateBurst, ratePerSecond, costRateCount, costRatePerSecond } = JOB_LIMITS;
+  return unit === "cost"
+    ? { count: costRateCount, burst: costRateCount, perSecond: costRatePerSecond }
+    : { count: rateCount, burst: rateBurst, perSecond: ratePerSecond };
+}
 
 /** Describes the names that `isScheduleName` accepts. */
 export const SCHEDULE_NAME_FORM: string = `1 to ${JOB_LIMITS.scheduleNameLength.max} printable characters, without a space at either end`;

@@ -1,12 +1,14 @@
 /** Durations, sizes and rates as people write them in flags and files: `30s`, `256KiB`, `10/s`. */
+import type { RateFields } from "./attribute-defaults.ts";
 import type { Parsed } from "./ids.ts";
-import { JOB_LIMITS } from "./job-limits.ts";
+import { JOB_LIMITS, RATE_UNITS, type RateUnit, rateLimitsOf } from "./job-limits.ts";
 import type { Range } from "./limits.ts";
 
 /** At most `count` events per `perMs` milliseconds. */
 export interface CountPerPeriod {
   readonly count: number;
   readonly perMs: number;
+  readonly unit?: RateUnit | undefined;
 }
 
 const DURATION_UNITS_MS: Readonly<Record<string, number>> = {
@@ -22,6 +24,7 @@ const READ_UNITS_MS = Object.entries({ w: 604_800_000, ...DURATION_UNITS_MS });
 const DURATION = new RegExp(
   `^(?=\\d)${READ_UNITS_MS.map(([unit]) => `(?:(\\d+(?:\\.\\d+)?)${unit} ?)?`).join("")}$`,
 );
+const RATE = new RegExp(`^(\\d{1,15})(?: ?(${RATE_UNITS.join("|")}))? ?/ ?(\\S+)$`);
 const SIZE_UNITS: Readonly<Record<string, number>> = {
   B: 1,
   KiB: 1_024,
@@ -54,19 +57,21 @@ export function parseSizeText(text: string): Parsed<number> {
   return { ok: false, reason: "must be a size, such as 1024, 256KiB or 1MiB" };
 }
 
-/** Parses a rate limit: 10/s, 600/m, 600/min or 5/30s. The reason for a failure starts with "must". */
+/** Parses a rate limit: 10/s, 600/m, 600/min, 5/30s or 90000cost/m. The reason for a failure starts with "must". */
 export function parseRateText(text: string): Parsed<CountPerPeriod> {
-  const [, digits = "", written = ""] = /^(\d{1,15}) ?\/ ?(\S+)$/.exec(text.trim()) ?? [];
+  const [, digits = "", word, written = ""] = RATE.exec(text.trim()) ?? [];
+  const unit = RATE_UNITS.find((each) => each === word);
   const count = Number(digits);
   const period = written.replace(/min$/, "m");
   const perMs = parseDurationText(/\d/.test(period) ? period : `1${period}`);
   if (count === 0 || !perMs.ok || perMs.value === 0) {
     return { ok: false, reason: "must be a whole number per period, such as 10/s, 600/m or 1/30s" };
   }
-  const { rateCount, ratePerMs, ratePerSecond } = JOB_LIMITS;
+  const { ratePerMs } = JOB_LIMITS;
+  const { count: rateCount, perSecond: ratePerSecond } = rateLimitsOf(unit);
   const perSecond = (count * 1_000) / perMs.value;
   if (count <= rateCount.max && perMs.value <= ratePerMs.max && perSecond <= ratePerSecond.max) {
-    return { ok: true, value: { count, perMs: perMs.value } };
+    return { ok: true, value: { count, perMs: perMs.value, ...(unit && { unit }) } };
   }
   const reason = `must be at most ${ratePerSecond.max}/s, with at most ${rateCount.max} per period and a period of at most 31d`;
   return { ok: false, reason };
@@ -87,8 +92,12 @@ export function formatDurationRange({ min, max }: Range): string {
 }
 
 /** Formats a rate as `parseRateText` reads it. */
-export function formatRateText({ count, perMs }: CountPerPeriod): string {
-  return `${count}/${formatDurationText(perMs).replace(/^1(?=[a-z])/, "")}`;
+export function formatRateText({
+  count,
+  perMs,
+  unit,
+}: Pick<CountPerPeriod, "count" | "perMs"> & Pick<RateFields, "unit">): string {
+  return `${count}${unit === "cost" ? unit : ""}/${formatDurationText(perMs).replace(/^1(?=[a-z])/, "")}`;
 }
 
 /**

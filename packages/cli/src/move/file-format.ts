@@ -87,7 +87,16 @@ function impliedType(value: string | Uint8Array): string {
 }
 
 function contentOf(message: MessageObject): Content {
-  const { body = "", traceHeader, groupId, priority, slot, maxDelayMs, keepResultMs } = message;
+  const {
+    body = "",
+    traceHeader,
+    groupId,
+    priority,
+    slot,
+    maxDelayMs,
+    keepResultMs,
+    cost,
+  } = message;
   const attributes = Object.entries(message.attributes ?? {}).map(([name, value]) => {
     const isBare = typeof value === "string" || value instanceof Uint8Array;
     return [name, isBare ? { type: impliedType(value), value } : value] as const;
@@ -102,11 +111,12 @@ function contentOf(message: MessageObject): Content {
     replace: message.replace,
     maxDelayMs,
     keepResultMs,
+    ...(cost !== undefined && cost !== 1 && { cost }),
   };
 }
 
 function describeInvalid(message: MovedMessage, nowMs: number): string | undefined {
-  const { body, attributes, groupId, slot, keepResultMs = 1 } = message.content;
+  const { body, attributes, groupId, slot, keepResultMs = 1, cost = 1 } = message.content;
   if (body.length === 0) return "the body is empty";
   const { replace, maxDelayMs } = message.content;
   if (replace !== undefined && slot === undefined) return "replace requires a slot";
@@ -127,6 +137,7 @@ function describeInvalid(message: MovedMessage, nowMs: number): string | undefin
       Math.max(1, timeToLiveOf(message, nowMs) ?? 1),
       JOB_LIMITS.ttlMs,
     ) ??
+    describeOutOfRange("cost", cost, JOB_LIMITS.cost) ??
     describeOutOfRange("keepResultMs", keepResultMs, JOB_LIMITS.keepResultMs)
   );
 }

@@ -30,6 +30,7 @@ export function unsupportedBySqs(
 ): string | undefined {
   const content = sqsContentOf(message.content);
   if (content.priority !== undefined) return "a priority";
+  if (content.cost !== undefined) return "a cost";
   if (content.slot !== undefined) return "a slot";
   if (content.keepResultMs !== undefined) return "a result to keep";
   if (message.expiresAtMs !== undefined) return "a time to live";

@@ -88,6 +88,7 @@ export function summarizeJob(job: JobDetails | undefined): string {
   const worker = job.attempts.at(-1)?.worker;
   return joinDefined([
     job.priority === "normal" ? undefined : `${job.priority} priority`,
+    job.cost === undefined ? undefined : `cost ${formatCount(job.cost)}`,
     job.slot === undefined ? undefined : `slot ${job.slot}`,
     job.expiresInMs === undefined
       ? undefined
@@ -108,6 +109,7 @@ export function renderJobDetails(job: JobDetails | undefined): string {
   if (job === undefined) return "";
   const pairs = definedPairs([
     ["priority", job.priority === "normal" ? undefined : job.priority],
+    ["cost", job.cost === undefined ? undefined : formatCount(job.cost)],
     ["slot", job.slot],
     [
       "expires in",

@@ -50,7 +50,7 @@ export class Admin {
       tags: { ...options.tags },
       requestId: this.#ids.next(),
     };
-    const result = this.exchange("createQueue", request, options);
+    const result = this.exchange("createQueue", request, options, overridesOf(request.attributes));
     const { created } = await result.catch((error: unknown) => {
       throw KQueueyError.is(error) && error.code === "QUEUE_EXISTS"
         ? queueExistsError(queue, error)
@@ -133,9 +133,12 @@ export class Admin {
       removeDeadLetter: changes.deadLetter === null,
       requestId: this.#ids.next(),
     };
-    await this.exchange("setQueueAttributes", request, options).catch((error: unknown) => {
-      throw withScopeAdvice(error, queue, SCOPE_ADVICE);
-    });
+    const overrides = overridesOf(request.attributes);
+    await this.exchange("setQueueAttributes", request, options, overrides).catch(
+      (error: unknown) => {
+        throw withScopeAdvice(error, queue, SCOPE_ADVICE);
+      },
+    );
   }
 
   async deleteQueue(queue: string, options: CallOptions): Promise<void> {
@@ -242,6 +245,13 @@ export class Admin {
   ): Promise<RpcResponse<M>> {
     return this.#rpc.call(protobufCall(method, request, overrides), options);
   }
+}
+
+/** An older node would ignore the unit of a rate in costs, and allow as many deliveries as the budget has tokens. */
+function overridesOf(attributes: RpcRequestInit<"createQueue">["attributes"]): CallOverrides {
+  const { limit, groupLimit, groupOverrides } = attributes?.jobs ?? {};
+  const limits = [limit, groupLimit, ...Object.values(groupOverrides?.groups ?? {})];
+  return limits.some((each) => each?.rate?.unit === "cost") ? { newFeature: "costs" } : {};
 }
 
 /** Adds advice for users of this client to the server's QUEUE_EXISTS error. */

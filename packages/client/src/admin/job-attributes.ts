@@ -10,7 +10,9 @@ import {
   KQueueyError,
   type LimitSchema,
   mapScalars,
+  RATE_UNITS,
   rangeWhenOn,
+  rateLimitsOf,
   retryWithDefaults,
 } from "@kqueuey/contract";
 import type {
@@ -65,11 +67,16 @@ const LIMIT: RulesOf<Limit> = {
     value === 0 ? `${isInFlightLimit(value)}, or omitted for no limit` : isInFlightLimit(value),
   rate: checkedLater,
 };
-const RATE: RulesOf<Rate> = {
-  count: integerInRange(JOB_LIMITS.rateCount),
-  perMs: integerInRange(JOB_LIMITS.ratePerMs),
-  burst: integerInRange(JOB_LIMITS.rateBurst),
-};
+
+function rateRulesOf(rate: unknown): RulesOf<Rate> {
+  const { count, burst } = rateLimitsOf(isRecord(rate) ? rate["unit"] : undefined);
+  return {
+    unit: oneOf(...RATE_UNITS),
+    count: integerInRange(count),
+    perMs: integerInRange(JOB_LIMITS.ratePerMs),
+    burst: integerInRange(burst),
+  };
+}
 
 /** Returns the job attributes of `given`, with numeric strings converted. Throws INVALID_ATTRIBUTE. */
 export function checkJobAttributes(
@@ -119,7 +126,10 @@ function checkAttribute(name: string, value: unknown): unknown {
 function checkLimit(name: string, given: unknown): object {
   const limit = checkProperties(name, given, LIMIT);
   if (limit["rate"] === undefined) return limit;
-  return { ...limit, rate: checkProperties(`${name}.rate`, limit["rate"], RATE, "count") };
+  return {
+    ...limit,
+    rate: checkProperties(`${name}.rate`, limit["rate"], rateRulesOf(limit["rate"]), "count"),
+  };
 }
 
 function checkProperties(
@@ -157,7 +167,8 @@ export function jobAttributesMessage(changes: JobAttributeChanges): AttributesMe
 function limitInit(limit: Limit | null): MessageInitShape<typeof LimitSchema> {
   const { inFlight = 0, rate } = limit ?? {};
   if (rate === undefined) return { inFlight };
-  return { inFlight, rate: { count: rate.count, perMs: rate.perMs ?? 0, burst: rate.burst ?? 0 } };
+  const { count, perMs = 0, burst = 0, unit = "" } = rate;
+  return { inFlight, rate: { count, perMs, burst, unit } };
 }
 
 function mapValues<From, To>(

@@ -16,7 +16,7 @@ export function jobCountsOf({ $typeName, $unknown, ...counts }: CountsMessage): 
 /** Converts the job details of a message. */
 export function jobDetailsOf(message: DetailsMessage): JobDetails {
   const { slot, expiresInMs, progress, keepsResult, children, childrenUnchangedMs } = message;
-  const { parentId, childIndex = 0 } = message;
+  const { parentId, childIndex = 0, cost } = message;
   return {
     priority: priorityOf(message.priority),
     slot,
@@ -33,6 +33,7 @@ export function jobDetailsOf(message: DetailsMessage): JobDetails {
     ),
     progress,
     keepsResult,
+    ...(cost !== undefined && { cost }),
     ...(children && { children: childCountsOf(children) }),
     ...(childrenUnchangedMs !== undefined && { childrenUnchangedMs: Number(childrenUnchangedMs) }),
     ...(message.hasParent && { hasParent: true }),

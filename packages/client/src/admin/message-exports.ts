@@ -95,6 +95,7 @@ function exportedOf({
       slot: job?.slot === "" ? undefined : job?.slot,
       ...(job?.uniqueSlot ? { slot: job.uniqueSlot, replace: false } : {}),
       keepResultMs: job?.keepResultMs === 0 ? undefined : job?.keepResultMs,
+      ...(job?.cost !== undefined && { cost: job.cost }),
     },
   };
 }

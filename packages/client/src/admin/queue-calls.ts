@@ -3,7 +3,7 @@
 import type { RpcRequestInit, RpcResponse } from "@kqueuey/contract";
 import type { Timers } from "../api/transport.ts";
 import type { CallOptions } from "../api/types.ts";
-import type { ProtobufMethod } from "../rpc/protobuf-call.ts";
+import type { CallOverrides, ProtobufMethod } from "../rpc/protobuf-call.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
 import type { Admin } from "./admin.ts";
 
@@ -30,7 +30,8 @@ export class QueueCalls {
     method: M,
     request: RpcRequestInit<M>,
     options: CallOptions,
+    overrides?: CallOverrides,
   ): Promise<RpcResponse<M>> {
-    return this.#admin.exchange(method, request, options);
+    return this.#admin.exchange(method, request, options, overrides);
   }
 }

@@ -160,12 +160,18 @@ export interface Limit {
 /** A change of one group's own limit. An omitted part stays as it currently is for the group, and `null` removes it. */
 export type GroupLimitChange = { readonly [Part in keyof Limit]?: Limit[Part] | null };
 
-/** At most `count` deliveries per `perMs`. */
+/** At most `count` deliveries, or units of cost, per `perMs`. */
 export interface Rate {
-  /** From 1 to 1,000,000, and at most 100,000 per second. */
+  /** From 1 to 1,000,000, and at most 100,000 per second. The maximums of a rate in costs are 1,000 times as high. */
   readonly count: number;
   /** The period, from 1 to 2,678,400,000 ms, which is 31 days. Default: 1,000. */
   readonly perMs?: number | undefined;
   /** How many deliveries may start at once after an idle period. Default: the rate's share of 50 ms, or 1. */
   readonly burst?: number | undefined;
+  /**
+   * With `"cost"`, `count` and `burst` count the `cost` of the delivered messages. A message that costs more than the
+   * burst is still delivered, and later deliveries wait for the difference. Default: `"deliveries"`, which must be
+   * stated to replace a rate in costs.
+   */
+  readonly unit?: "deliveries" | "cost" | undefined;
 }

@@ -305,6 +305,8 @@ export interface QueueStatsPage {
 /** The job control state of one message. */
 export interface JobDetails {
   readonly priority: Priority;
+  /** Absent if the cost is 1. */
+  readonly cost?: number;
   readonly slot: string | undefined;
   /** The milliseconds until the message's time to live ends, or `undefined` if it has none. */
   readonly expiresInMs: number | undefined;

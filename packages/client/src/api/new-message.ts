@@ -81,6 +81,11 @@ export interface JobOptions {
    */
   readonly ttlMs?: number | undefined;
   /**
+   * What each delivery takes from a rate with `unit: "cost"`, such as the tokens that the job will use: an integer from
+   * 1 to 1,000,000. Other limits ignore it. Default: 1.
+   */
+  readonly cost?: number | undefined;
+  /**
    * A name of 1 to 128 characters without control characters. The message replaces the waiting message of this
    * slot, and is not delivered while another message of the slot is in flight. Standard queues only.
    */

@@ -13,6 +13,7 @@ const AWAITED_ENDS_LEVEL = 10;
 /** The protocol version that introduced each feature whose fields an older node would ignore. */
 const FEATURE_VERSIONS = {
   "selections of dead letters": 25,
+  costs: 25,
   "changes of single message groups": 25,
 } as const;
 

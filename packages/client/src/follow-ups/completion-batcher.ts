@@ -30,6 +30,7 @@ import { PendingCalls } from "../async/pending-calls.ts";
 import type { RoundTripMeter } from "../async/round-trip-meter.ts";
 import { Semaphore } from "../async/semaphore.ts";
 import type { Turn } from "../async/turns.ts";
+import { newFeatureOfMessages } from "../producer/job-options.ts";
 import { type Call, hasActiveHolder } from "../rpc/call.ts";
 import { knownOutcome } from "../rpc/known-outcome.ts";
 import type { RequestIds } from "../rpc/request-ids.ts";
@@ -202,6 +203,7 @@ export class CompletionBatcher {
       partitionKey: entries[0]?.group ?? 0,
       mutates: true,
       isLongPoll: false,
+      newFeature: newFeatureOf(entries),
       write: (writer) => encodeCompleteBatchRequest(writer, this.#queue, entries, requestId),
       read: decodeCompleteBatchResponse,
       persists: () => entries.some(hasActiveHolder),
@@ -295,6 +297,7 @@ export class CompletionBatcher {
       partitionKey: entry.group,
       mutates: true,
       isLongPoll: false,
+      newFeature: newFeatureOf([entry]),
       write: (writer) => encodeCompleteRequest(writer, this.#queue, entry),
       read: decodeCompleteResponse,
       persists: () => hasActiveHolder(entry),
@@ -303,6 +306,14 @@ export class CompletionBatcher {
     const response = this.#roundTrip.measure(this.#rpc.call(call, options));
     return response.then((outcome) => settle(entry, outcome), entry.reject);
   }
+}
+
+function newFeatureOf(entries: readonly Entry[]): Call<unknown>["newFeature"] {
+  for (const { followUps } of entries) {
+    const feature = newFeatureOfMessages(followUps.map(({ message }) => message));
+    if (feature !== undefined) return feature;
+  }
+  return undefined;
 }
 
 function sizeOf({ result, omissionReason, followUps }: CompletionRequest): number {

@@ -21,7 +21,7 @@ export function isReceived(message: unknown): message is ReceivedMessage {
 /** Returns the content of a received message, and the options that the program has assigned to it. */
 export function forwardedMessage(message: ReceivedMessage): BodyMessage {
   const { body, traceHeader, groupId, key, delayMs, at } = message;
-  const { priority, ttlMs, slot, replace, maxDelayMs, keepResultMs } = message;
+  const { priority, ttlMs, slot, replace, maxDelayMs, keepResultMs, cost } = message;
   const { parent, inheritsParent } = message;
   // A child is deduplicated by its place, so it cannot have a key of its own.
   const isChild = inheritsParent === true || parent !== undefined;
@@ -39,6 +39,7 @@ export function forwardedMessage(message: ReceivedMessage): BodyMessage {
     replace,
     maxDelayMs,
     keepResultMs,
+    cost,
     parent,
     inheritsParent,
   };

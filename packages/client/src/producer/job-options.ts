@@ -1,12 +1,14 @@
 /** Validates the job control options of a new message. */
 import { type HotJobOptions, JOB_LIMITS, KQueueyError } from "@kqueuey/contract";
 import type { JobOptions } from "../api/new-message.ts";
+import type { NewFeature } from "../connections/supported-nodes.ts";
 import { checkValues, integerInRange, isId, oneOf, type RulesOf } from "../validation/arguments.ts";
 
 /** The rules for the job options of a message. */
 export const JOB_OPTIONS: RulesOf<JobOptions> = {
   priority: oneOf("high", "normal", "low"),
   ttlMs: integerInRange(JOB_LIMITS.ttlMs),
+  cost: integerInRange(JOB_LIMITS.cost),
   slot: isId,
   replace: oneOf(true, false),
   maxDelayMs: integerInRange(JOB_LIMITS.maxDelayMs),
@@ -20,10 +22,10 @@ export const JOB_OPTIONS: RulesOf<JobOptions> = {
 
 /** Returns the job options of a message, or undefined if it has none. Throws INVALID_ARGUMENT. */
 export function jobOptionsOf(message: JobOptions, isFifo: boolean): HotJobOptions | undefined {
-  const { priority, ttlMs, slot, replace, maxDelayMs, keepResultMs } = message;
-  if ((priority ?? ttlMs ?? slot ?? replace ?? maxDelayMs ?? keepResultMs) === undefined)
+  const { priority, ttlMs, slot, replace, maxDelayMs, keepResultMs, cost } = message;
+  if ((priority ?? ttlMs ?? slot ?? replace ?? maxDelayMs ?? keepResultMs ?? cost) === undefined)
     return undefined;
-  checkValues({ priority, ttlMs, slot, replace, maxDelayMs, keepResultMs }, JOB_OPTIONS);
+  checkValues({ priority, ttlMs, slot, replace, maxDelayMs, keepResultMs, cost }, JOB_OPTIONS);
   const isUnique = replace === false;
   if (replace !== undefined && slot === undefined) {
     const text = 'replace applies only to a message with a slot, such as { slot: "user-7" }';
@@ -39,6 +41,7 @@ export function jobOptionsOf(message: JobOptions, isFifo: boolean): HotJobOption
     slot,
     maxDelayMs,
     keepResultMs,
+    cost: cost === 1 ? undefined : cost,
   };
   if (isFifo && (job.priority ?? job.slot) !== undefined) {
     const text =
@@ -47,6 +50,13 @@ export function jobOptionsOf(message: JobOptions, isFifo: boolean): HotJobOption
   }
   if (isUnique) return { uniqueSlot: job.slot, ...job, slot: undefined };
   return Object.values(job).some((value) => value !== undefined) ? job : undefined;
+}
+
+/** Returns the feature of these messages that an older node would ignore, if they use one. */
+export function newFeatureOfMessages(
+  messages: readonly { readonly job?: Pick<HotJobOptions, "cost"> | undefined }[],
+): NewFeature | undefined {
+  return messages.some(({ job }) => job?.cost !== undefined) ? "costs" : undefined;
 }
 
 /** Returns the slot of a message, whether or not the message may replace another. */

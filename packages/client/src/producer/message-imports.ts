@@ -6,6 +6,7 @@ import { protobufCall } from "../rpc/protobuf-call.ts";
 import type { RpcClient } from "../rpc/rpc-client.ts";
 import { CALL_RULES, checkOptions, checkQueueName, invalidValue } from "../validation/arguments.ts";
 import { rejectUnknownOptions } from "../validation/unknown-options.ts";
+import { newFeatureOfMessages } from "./job-options.ts";
 import { toOutgoingMessage } from "./outgoing-message.ts";
 import { toProtobufMessage } from "./protobuf-message.ts";
 
@@ -35,7 +36,9 @@ export async function importMessages(
       sequence: toUint64("order.sequence", order.sequence),
     },
   }));
-  const { results } = await rpc.call(protobufCall("importMessages", { queue, messages }), options);
+  const newFeature = newFeatureOfMessages(messages.map(({ message }) => message));
+  const call = protobufCall("importMessages", { queue, messages }, { newFeature });
+  const { results } = await rpc.call(call, options);
   return results.map(({ outcome, messageId }) => ({ outcome, id: messageId }));
 }
 

@@ -38,7 +38,7 @@ export function toProtobufMessage(message: OutgoingMessage): ProtobufMessage {
     traceHeader,
     groupId,
     deduplicationId,
-    job: job && { priority, ttlMs, slot, uniqueSlot, maxDelayMs, keepResultMs },
+    job: job && { priority, ttlMs, slot, uniqueSlot, maxDelayMs, keepResultMs, cost: job.cost },
   });
 }
 

@@ -33,6 +33,7 @@ import { timeLeft, timeoutError, withDeadline } from "../rpc/with-deadline.ts";
 import { checkedLater, checkOptions, checkRange, type RulesOf } from "../validation/arguments.ts";
 import type { InvalidMessage } from "../validation/data-schema.ts";
 import { ChunkedSender, type ChunkedSenderDeps } from "./chunked-sender.ts";
+import { newFeatureOfMessages } from "./job-options.ts";
 import { readKeyedBatch } from "./keyed-batch.ts";
 import { type OutgoingMessage, type QueueTraits, toOutgoingMessage } from "./outgoing-message.ts";
 import { divideRejected } from "./rejected-batches.ts";
@@ -416,6 +417,7 @@ export class Sender {
         mutates: true,
         isLongPoll: false,
         send: batch,
+        newFeature: newFeatureOfMessages(batch.messages),
         write: (writer) => {
           batch.fix();
           const { messages } = batch;

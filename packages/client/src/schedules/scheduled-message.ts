@@ -26,7 +26,7 @@ export function scheduledMessageOf(message: ProtobufMessage): ScheduledMessage {
 }
 
 function optionsOf(job: JobOptionsMessage): JobOptions {
-  const { ttlMs, slot, uniqueSlot, maxDelayMs, keepResultMs } = job;
+  const { ttlMs, slot, uniqueSlot, maxDelayMs, keepResultMs, cost } = job;
   const priority = priorityOf(job.priority);
   return {
     ...(priority === "normal" ? {} : { priority }),
@@ -35,5 +35,6 @@ function optionsOf(job: JobOptionsMessage): JobOptions {
     ...(uniqueSlot === "" ? {} : { slot: uniqueSlot, replace: false }),
     ...(maxDelayMs === undefined ? {} : { maxDelayMs }),
     ...(keepResultMs === 0 ? {} : { keepResultMs }),
+    ...(cost === undefined ? {} : { cost }),
   };
 }

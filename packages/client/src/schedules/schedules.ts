@@ -20,6 +20,7 @@ import type {
   SchedulePage,
 } from "../api/schedule-types.ts";
 import type { CallOptions } from "../api/types.ts";
+import { newFeatureOfMessages } from "../producer/job-options.ts";
 import { rejectMessageOptions, toOutgoingMessage } from "../producer/outgoing-message.ts";
 import { toProtobufMessage } from "../producer/protobuf-message.ts";
 import { knownOutcome } from "../rpc/known-outcome.ts";
@@ -77,7 +78,8 @@ export class Schedules {
     };
     if ("isPaused" in definition && definition.isPaused !== undefined)
       await this.#checkIsPaused(name, Boolean(definition.isPaused), options);
-    const response = await this.#calls.execute("putSchedule", request, options);
+    const newFeature = newFeatureOfMessages([request.definition.message ?? {}]);
+    const response = await this.#calls.execute("putSchedule", request, options, { newFeature });
     return {
       outcome: knownOutcome(response.outcome, ["created", "updated", "unchanged"]),
       schedule: response.schedule && scheduleOf(response.schedule),

@@ -11,6 +11,8 @@ export interface HotJobOptions {
   /** Unlike the other numbers, 0 is a value of its own. */
   readonly maxDelayMs?: number | undefined;
   readonly keepResultMs?: number | undefined;
+  /** 0 is a value of its own, which the broker refuses. */
+  readonly cost?: number | undefined;
   /** The number of children of a parent. 0 is a value of its own. */
   readonly children?: number | undefined;
   readonly allowFailures?: boolean | undefined;
@@ -39,6 +41,7 @@ export function encodeJobOptions(writer: WireWriter, field: number, job: HotJobO
   writer.boolFieldUnlessFalse(8, job.allowFailures === true);
   if (parent !== undefined) encodeParentRef(writer, parent);
   writer.boolFieldUnlessFalse(10, job.inheritsParent === true);
+  if (job.cost !== undefined) writer.uintField(11, job.cost);
   writer.end(mark);
 }
 
@@ -60,7 +63,7 @@ export function decodeJobOptions(
 ): HotJobOptions | undefined {
   const outer = reader.enter();
   let { priority, ttlMs, slot, uniqueSlot, maxDelayMs, keepResultMs } = earlier ?? NO_OPTIONS;
-  let { children, allowFailures, parent, inheritsParent } = earlier ?? NO_OPTIONS;
+  let { children, allowFailures, parent, inheritsParent, cost } = earlier ?? NO_OPTIONS;
   while (reader.next()) {
     if (reader.field === 1) priority = reader.text();
     else if (reader.field === 2) ttlMs = reader.uint32();
@@ -72,6 +75,7 @@ export function decodeJobOptions(
     else if (reader.field === 8) allowFailures = reader.bool();
     else if (reader.field === 9) parent = decodeParentRef(reader, parent);
     else if (reader.field === 10) inheritsParent = reader.bool();
+    else if (reader.field === 11) cost = reader.uint32();
     else reader.skip();
   }
   reader.leave(outer);
@@ -82,6 +86,7 @@ export function decodeJobOptions(
     uniqueSlot,
     maxDelayMs,
     keepResultMs,
+    cost,
     children,
     allowFailures,
     parent,
@@ -109,7 +114,7 @@ export function jobOptionsOf(job: HotJobOptions): HotJobOptions | undefined {
   const slot = job.slot === "" ? undefined : job.slot;
   const uniqueSlot = job.uniqueSlot === "" ? undefined : job.uniqueSlot;
   const keepResultMs = job.keepResultMs === 0 ? undefined : job.keepResultMs;
-  const { maxDelayMs, children, parent } = job;
+  const { maxDelayMs, cost, children, parent } = job;
   const allowFailures = job.allowFailures || undefined;
   const inheritsParent = job.inheritsParent || undefined;
   if ((children ?? allowFailures ?? parent ?? inheritsParent) !== undefined)
@@ -120,14 +125,15 @@ export function jobOptionsOf(job: HotJobOptions): HotJobOptions | undefined {
       uniqueSlot,
       maxDelayMs,
       keepResultMs,
+      cost,
       children,
       allowFailures,
       parent,
       inheritsParent,
     };
-  if ((priority ?? ttlMs ?? slot ?? uniqueSlot ?? maxDelayMs ?? keepResultMs) === undefined)
+  if ((priority ?? ttlMs ?? slot ?? uniqueSlot ?? maxDelayMs ?? keepResultMs ?? cost) === undefined)
     return undefined;
-  return { priority, ttlMs, slot, uniqueSlot, maxDelayMs, keepResultMs };
+  return { priority, ttlMs, slot, uniqueSlot, maxDelayMs, keepResultMs, cost };
 }
 
 const NO_OPTIONS: HotJobOptions = {};

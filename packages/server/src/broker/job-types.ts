@@ -20,6 +20,8 @@ export interface JobOptions extends FanInOptions {
   /** Requires `slot`. */
   readonly maxDelayMs?: number | undefined;
   readonly keepResultMs?: number | undefined;
+  /** What each delivery takes from a rate in costs. The default is 1, and 0 is invalid. */
+  readonly cost?: number | undefined;
 }
 
 /** What the job control features currently hold in a queue. */
@@ -59,6 +61,8 @@ export interface JobDetails {
   readonly attempts: readonly FailedAttempt[];
   readonly progress: string | undefined;
   readonly keepsResult: boolean;
+  /** Absent if the cost is 1. */
+  readonly cost?: number | undefined;
   /** Set for a parent. */
   readonly children?: HotChildCounts;
   /** Set while a parent waits: the time since it was sent or its counts last changed. */

@@ -26,6 +26,7 @@ export interface DeclaredDefinition
     readonly slot: string | undefined;
     readonly replace: boolean | undefined;
     readonly keepResultMs: number | undefined;
+    readonly cost: number | undefined;
   };
 }
 
@@ -56,6 +57,7 @@ export function declaredScheduleOf(
     slot,
     replace: settings.replace === false ? false : undefined,
     keepResultMs: settings.keepResult,
+    cost: settings.cost === 1 ? undefined : settings.cost,
   };
   const definition = { cron, everyMs, timeZone, missed, overlap, message };
   const messageBytes = sizeWithAttributes(scheduleInputOf(definition).message);

@@ -68,6 +68,7 @@ export type ScheduleSettings = Optional<{
   slot: JobOptions["slot"];
   replace: boolean;
   keepResult: number;
+  cost: number;
 }>;
 
 /** The compound attributes as the file states them. */
@@ -108,7 +109,8 @@ export type TopicSettings = Optional<{
 const limit = orOff(
   settings({
     rate: orOff(scalar(parseRateText)).optional(),
-    burst: count(JOB_LIMITS.rateBurst).optional(),
+    // The broker's validation, which knows the unit of the rate, applies the lower limit of a rate of deliveries.
+    burst: count(JOB_LIMITS.costRateCount).optional(),
     inFlight: orOff(count(rangeWhenOn(JOB_LIMITS.inFlight))).optional(),
   }),
 );
@@ -142,6 +144,7 @@ const schedule = settings({
   slot: orNone(text),
   replace: flag.optional(),
   keepResult: orNone(duration(JOB_LIMITS.keepResultMs)),
+  cost: orNone(count(JOB_LIMITS.cost)),
 });
 
 const COMPOUNDS: { readonly [K in keyof CompoundSettings]-?: z.ZodType<CompoundSettings[K]> } = {

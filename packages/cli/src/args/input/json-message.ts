@@ -33,7 +33,7 @@ const DELIVERY_FIELDS: ReadonlySet<string> = new Set([
 ]);
 const FIELDS =
   "body, bodyBase64, data, attributes, attributeTypes, delayMs, groupId, key, traceHeader, " +
-  "priority, ttlMs, slot, replace, maxDelayMs, keepResultMs, children, allowFailures, parent, inheritsParent";
+  "priority, ttlMs, cost, slot, replace, maxDelayMs, keepResultMs, children, allowFailures, parent, inheritsParent";
 
 /** The priorities, from the highest to the lowest. */
 export const PRIORITIES: readonly Priority[] = ["high", "normal", "low"];
@@ -116,6 +116,7 @@ function jobOptionsOf(take: (name: string) => unknown): JobOptions & FanInOption
   const options = {
     priority,
     ttlMs: numberOf("ttlMs", take("ttlMs")),
+    cost: numberOf("cost", take("cost")),
     slot: textOf("slot", take("slot")),
     replace: booleanOf("replace", take("replace")),
     maxDelayMs: numberOf("maxDelayMs", take("maxDelayMs")),

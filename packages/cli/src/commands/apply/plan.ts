@@ -5,6 +5,7 @@
 import type {
   ClusterClient,
   JobAttributes,
+  Limit,
   QueueAttributes,
   QueueDescription,
   Schedule,
@@ -174,6 +175,18 @@ function listUnpartitioned(): string {
   return [...names].join(", ").replace(/, (?=\w+$)/, " or ");
 }
 
+/** A rate without a unit in a file counts deliveries, which a request must state if it replaces a rate in costs. */
+function limitsWithUnits({ limit, groupLimit, groupOverrides }: JobAttributes): JobAttributes {
+  const stated = (each: Limit): Limit =>
+    each.rate ? { ...each, rate: { ...each.rate, unit: each.rate.unit ?? "deliveries" } } : each;
+  const overrides = Object.entries(groupOverrides ?? {}).map(([id, each]) => [id, stated(each)]);
+  return {
+    ...(limit && { limit: stated(limit) }),
+    ...(groupLimit && { groupLimit: stated(groupLimit) }),
+    ...(groupOverrides && { groupOverrides: Object.fromEntries(overrides) }),
+  };
+}
+
 function stepsOf(
   declaration: DeclaredQueue,
   { description, schedules: existing }: Current,
@@ -184,13 +197,16 @@ function stepsOf(
   const { jobs, ...basic } = attributes;
   // An attribute that the file turns off stays in the list, with the value undefined.
   const off = Object.fromEntries(Object.keys(jobs).map((name) => [name, undefined]));
-  const declared = Object.entries({ ...basic, ...off, ...effectiveJobAttributes(jobs) });
+  const effective = effectiveJobAttributes(jobs);
+  const declared = Object.entries({ ...basic, ...off, ...effective });
   const before = description?.attributes ?? defaultsOf(declaration);
   const merged = { ...before, ...Object.fromEntries(declared) };
   const deadLetter = policyWithAttempts(queue, merged.deadLetter, jobs.attempts);
   const after = { ...merged, deadLetter, attempts: attemptsOf(queue, deadLetter) };
   const wanted: WantedQueueAttributes = Object.fromEntries(
-    declared.map(([name, value]) => [name, value ?? null]),
+    Object.entries({ ...Object.fromEntries(declared), ...limitsWithUnits(effective) }).map(
+      ([name, value]) => [name, value ?? null],
+    ),
   );
   const own: Step = {
     queue,

@@ -88,6 +88,7 @@ export function scheduleSettings({ name, message, ...timing }: Schedule): Mappin
     slot: message.slot,
     replace: message.replace,
     keepResult: durationSetting(message.keepResultMs),
+    cost: message.cost,
   };
 }
 

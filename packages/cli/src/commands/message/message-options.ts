@@ -4,12 +4,13 @@ import { JOB_LIMITS } from "@kqueuey/contract";
 import { type Command, Option } from "commander";
 import { PRIORITIES } from "../../args/input/json-message.ts";
 import { UsageError } from "../../args/usage-error.ts";
-import { durationParser } from "../../args/values.ts";
+import { countParser, durationParser } from "../../args/values.ts";
 
 /** The parsed options. */
 export interface MessageJobOptions {
   readonly priority?: Priority;
   readonly ttl?: number;
+  readonly cost?: number;
   readonly slot?: string;
   readonly replace?: boolean;
   readonly maxDelay?: number;
@@ -17,7 +18,7 @@ export interface MessageJobOptions {
 }
 
 /** Adds the options that a published message can have too. */
-export function addPriorityAndTtl(command: Command): Command {
+export function addCopyOptions(command: Command): Command {
   return command
     .addOption(
       new Option("--priority <level>", "higher priorities are delivered first").choices(PRIORITIES),
@@ -26,12 +27,17 @@ export function addPriorityAndTtl(command: Command): Command {
       "--ttl <time>",
       "time to live: no delivery starts later than this after the message is due",
       durationParser(JOB_LIMITS.ttlMs),
+    )
+    .option(
+      "--cost <count>",
+      "what each delivery takes from a rate in costs (default: 1)",
+      countParser(JOB_LIMITS.cost.min, JOB_LIMITS.cost.max),
     );
 }
 
 /** Adds the options, except for `--max-delay`, which makes sense only for a message with a delay. */
 export function addMessageJobOptions(command: Command): Command {
-  return addPriorityAndTtl(command)
+  return addCopyOptions(command)
     .option(
       "--keep-result <time>",
       "keep the result for `kqueuey message result`: up to 1d",
@@ -56,10 +62,11 @@ export function checkSlotOptions(options: MessageJobOptions & { readonly jsonl?:
 
 /** Converts the options to those of the client, leaving out those that were not given. */
 export function jobOptionsOf(options: MessageJobOptions): JobOptions {
-  const { priority, ttl, slot, replace, maxDelay, keepResult } = options;
+  const { priority, ttl, cost, slot, replace, maxDelay, keepResult } = options;
   return {
     ...(priority === undefined ? {} : { priority }),
     ...(ttl === undefined ? {} : { ttlMs: ttl }),
+    ...(cost === undefined ? {} : { cost }),
     ...(slot === undefined ? {} : { slot }),
     ...(replace === false ? { replace } : {}),
     ...(maxDelay === undefined ? {} : { maxDelayMs: maxDelay }),

@@ -50,7 +50,8 @@ interface LimitOptions {
 }
 
 const parseRate = orOff((text) => optionValueOf(parseRateText(text)));
-const parseBurst = countParser(JOB_LIMITS.rateBurst.min, JOB_LIMITS.rateBurst.max);
+// The client, which knows the unit of the rate, applies the lower limit of a rate of deliveries.
+const parseBurst = countParser(JOB_LIMITS.costRateCount.min, JOB_LIMITS.costRateCount.max);
 // A limit of 0 reads like "deliver nothing", but means "no limit" in the API, so it must be written as off.
 const parseInFlight = orOff(countParser(1, JOB_LIMITS.inFlight.max));
 
@@ -61,8 +62,12 @@ export function addJobAttributeOptions(command: Command, isExisting: boolean): C
   const rows = JOB_SCALARS.filter(({ flag }) => command.options.every(({ long }) => long !== flag));
   command
     .optionsGroup("Limits across all workers (off removes a limit):")
-    .option("--rate <rate>", "deliveries per period, such as 10/s, 600/m or 1/30s", parseRate)
-    .option("--burst <count>", "deliveries at once (default: 50 ms worth)", parseBurst)
+    .option(
+      "--rate <rate>",
+      "deliveries per period, such as 10/s or 1/30s, or costs, such as 90000cost/m",
+      parseRate,
+    )
+    .option("--burst <count>", "deliveries or costs at once (default: 50 ms worth)", parseBurst)
     .option("--in-flight <count>", "messages being processed at a time", parseInFlight)
     .option("--group-rate <rate>", "like --rate, for each message group", parseRate)
     .option("--group-burst <count>", "like --burst, for each message group", parseBurst)
@@ -182,7 +187,8 @@ function mergeLimit(options: LimitOptions, current: Limit = {}): Limit {
   if (options.burst !== undefined && rate === OFF) {
     throw new UsageError(`${prefix}burst requires a rate, such as ${prefix}rate 10/s`);
   }
-  const burst = options.burst ?? chosenBurstOf(current);
+  const isSameUnit = rate !== OFF && (rate.unit === "cost") === (current.rate?.unit === "cost");
+  const burst = options.burst ?? (isSameUnit ? chosenBurstOf(current) : undefined);
   return {
     ...(inFlight === OFF ? {} : { inFlight }),
     ...(rate === OFF ? {} : { rate: burst === undefined ? rate : { ...rate, burst } }),

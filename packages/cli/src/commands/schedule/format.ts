@@ -67,6 +67,7 @@ export function definitionPairs(definition: ShownDefinition): readonly Pair[] {
     ["trace header", message.traceHeader],
     ["priority", message.priority === "normal" ? undefined : message.priority],
     ["time to live", duration(message.ttlMs)],
+    ["cost", message.cost?.toString()],
     ["slot", message.slot],
     ["replace", message.replace === false ? "no" : undefined],
     ["maximum delay", duration(message.maxDelayMs)],

@@ -11,7 +11,7 @@ import {
 import { subscriptionsOf } from "../../cluster/topic-lists.ts";
 import type { CliContext } from "../../environment.ts";
 import { addInputOptions, type InputOptions, messageInputOf } from "../message/message-input.ts";
-import { addPriorityAndTtl } from "../message/message-options.ts";
+import { addCopyOptions } from "../message/message-options.ts";
 import { sendLines } from "../message/send-lines.ts";
 import { printMatches } from "./dry-run.ts";
 
@@ -37,7 +37,7 @@ export function addPublish(parent: Command, context: CliContext): void {
       "--key <key>",
       "deduplication key: repeats within a day (5 minutes on a FIFO topic) are dropped",
     );
-  addPriorityAndTtl(command).option(
+  addCopyOptions(command).option(
     "--dry-run",
     "only print which subscriptions match, and why the others do not",
   );

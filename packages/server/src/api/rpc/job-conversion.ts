@@ -19,7 +19,7 @@ export function toJobOptions(job: JobOptions): MessageInitShape<typeof JobOption
     maxDelayMs,
     keepResultMs = 0,
   } = job;
-  return { priority, ttlMs, slot, uniqueSlot, keepResultMs, maxDelayMs };
+  return { priority, ttlMs, slot, uniqueSlot, keepResultMs, maxDelayMs, cost: job.cost };
 }
 
 /** Converts the job control state of a peeked or explained message. */
@@ -28,6 +28,7 @@ export function toJobDetails(job: JobDetails): MessageInitShape<typeof JobDetail
   return {
     priority,
     keepsResult,
+    cost: job.cost,
     attempts: job.attempts.map((attempt) => ({
       ...attempt,
       failedAtMs: BigInt(Math.round(attempt.failedAtMs)),

@@ -19,7 +19,7 @@ import { partitionCountOf } from "../calls/holders.ts";
 import type { QueueCall } from "../calls/message-finder.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
 import type { Partitioning } from "../partitions/queue-partitions.ts";
-import { checkJobAttributes } from "./job-attributes.ts";
+import { checkJobAttributes, checkUnitsAreStated } from "./job-attributes.ts";
 
 type Jobs = Pick<StoredChanges, "jobs">;
 
@@ -53,6 +53,7 @@ export async function jobChangesOf(
   const view = await directory.definitionAtLeader(location, context.signal);
   if (view === undefined) throw queueNotFound(queue);
   const { jobs: before, fifo } = view.attributes;
+  checkUnitsAreStated(given ?? {}, before);
   const after = changeJobAttributes(before, jobs);
   // A queue in group 0 gets a partition in a data group even if the number stays 1.
   const getsPartitions = count !== undefined && (count > 1 || location.group === METADATA_GROUP);

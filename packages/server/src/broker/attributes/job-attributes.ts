@@ -9,9 +9,11 @@ import {
   type LimitFields,
   mapScalars,
   protoNameOf,
+  RATE_UNITS,
   type Range,
   type RateFields,
   type RetryFields,
+  rateLimitsOf,
   rateWithDefaults,
   retryWithDefaults,
   TEXT_ID_FORM,
@@ -64,24 +66,51 @@ function checkRetryPolicy(input: RetryFields): RetryPolicy {
 
 function checkLimit(name: string, { inFlight = 0, rate }: LimitFields): Limit {
   checkRange(`${name}.in_flight`, inFlight, JOB_LIMITS.inFlight);
-  const isOff = rate === undefined || (rate.count === 0 && !rate.perMs && !rate.burst);
+  const isOff =
+    rate === undefined || (rate.count === 0 && !rate.perMs && !rate.burst && !rate.unit);
   return { inFlight, rate: isOff ? undefined : checkRate(`${name}.rate`, rate) };
 }
 
 function checkRate(name: string, input: RateFields): Rate {
-  const { count, perMs, burst } = rateWithDefaults(input);
-  checkRange(`${name}.count`, count, JOB_LIMITS.rateCount);
+  const { unit = "" } = input;
+  if (unit !== "" && !RATE_UNITS.some((each) => each === unit)) {
+    const shown = JSON.stringify(unit.slice(0, 40));
+    throw invalid(`${name}.unit`, `${name}.unit is ${shown}; it must be deliveries or cost`);
+  }
+  const rate = rateWithDefaults(input);
+  const { count, perMs, burst } = rate;
+  const limits = rateLimitsOf(unit);
+  checkRange(`${name}.count`, count, limits.count);
   checkRange(`${name}.per_ms`, perMs, JOB_LIMITS.ratePerMs);
   const perSecond = (count * 1_000) / perMs;
-  if (perSecond > JOB_LIMITS.ratePerSecond.max) {
+  if (perSecond > limits.perSecond.max) {
     throw invalid(
       name,
-      `${name} is ${count} per ${perMs} ms; the maximum is ${JOB_LIMITS.ratePerSecond.max} per second`,
+      `${name} is ${count} per ${perMs} ms; the maximum is ${limits.perSecond.max} per second`,
     );
   }
-  const max = Math.min(JOB_LIMITS.rateBurst.max, Math.floor((count * YEAR_MS) / perMs));
-  checkRange(`${name}.burst`, burst, { min: JOB_LIMITS.rateBurst.min, max });
-  return { count, perMs, burst };
+  const max = Math.min(limits.burst.max, Math.floor((count * YEAR_MS) / perMs));
+  checkRange(`${name}.burst`, burst, { min: limits.burst.min, max });
+  return rate;
+}
+
+/**
+ * Throws INVALID_ATTRIBUTE if a rate that states no unit would replace a rate in costs. Its count would become a number
+ * of deliveries, which lifts the budget. A client of 2.0.0 does that whenever it writes back a limit that it has read.
+ */
+export function checkUnitsAreStated(changes: JobFields, current: JobAttributes = {}): void {
+  const check = (name: string, given: LimitFields | undefined, before: Limit | undefined): void => {
+    if (before?.rate?.unit === undefined || !given?.rate?.count || given.rate.unit) return;
+    const text = `${name}.rate has no unit, but would replace a rate in costs: state the unit "cost" or "deliveries", as in 90000cost/m or 10deliveries/s, which needs a client of 2.1.0 or later`;
+    throw invalid(`${name}.rate.unit`, text);
+  };
+  check("limit", changes.limit, current.limit);
+  check("group_limit", changes.groupLimit, current.groupLimit);
+  const overrides = new Map(current.groupOverrides?.map(({ group, limit }) => [group, limit]));
+  for (const [group, limit] of Object.entries(changes.groupOverrides?.groups ?? {})) {
+    const before = overrides.get(group) ?? current.groupLimit;
+    check(`group_overrides[${JSON.stringify(group)}]`, limit, before);
+  }
 }
 
 /** Returns the overrides in the order of their group ids, so that equal requests have equal encodings. */

@@ -367,6 +367,7 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
       attempts,
       progress: progress === "" ? undefined : progress,
       keepsResult,
+      ...(job.cost !== undefined && { cost: job.cost }),
       ...(children !== undefined && { children: withPending(children) }),
       ...(changedAt !== undefined && {
         childrenUnchangedMs: Math.max(0, (this.#clusterNow(group) ?? 0) - changedAt),

@@ -35,16 +35,15 @@ export function toJobMessage(
 /** Converts the message of a stored schedule. */
 export function fromJobMessage(message: JobMessage): NewMessage {
   const { body, attributes, traceHeader, groupId, delayMs } = message;
-  const { priority, ttlMs, slot, isUnique, maxDelayMs, keepResultMs } = message;
-  // The stored form of a unique message always has a priority.
-  const job = isUnique
-    ? {
-        priority: priority === "normal" ? undefined : priority,
-        ttlMs,
-        uniqueSlot: slot,
-        keepResultMs,
-      }
-    : { priority, ttlMs, slot, maxDelayMs, keepResultMs };
+  const { priority, ttlMs, slot, isUnique, maxDelayMs, keepResultMs, cost } = message;
+  const job = {
+    // The stored form of a message that is unique or has a cost always has a priority.
+    priority: priority === "normal" ? undefined : priority,
+    ttlMs,
+    ...(isUnique ? { uniqueSlot: slot } : { slot, maxDelayMs }),
+    keepResultMs,
+    cost,
+  };
   return {
     body,
     attributes,

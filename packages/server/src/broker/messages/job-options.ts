@@ -21,7 +21,7 @@ import type { JobOptions, Priority } from "../job-types.ts";
 /** Returns whether a message has a job option with a value other than its default. */
 export function hasJobOptions({ job }: NewMessage): boolean {
   if (job === undefined) return false;
-  if (usesFanIn(job)) return true;
+  if (usesFanIn(job) || (job.cost ?? 1) !== 1) return true;
   const { priority = "", ttlMs = 0, maxDelayMs, keepResultMs = 0 } = job;
   const slot = slotOf(job);
   const isNormal = priority === "" || priority === "normal";
@@ -67,6 +67,7 @@ export function storedOptionsOf(
     isUnique: job.uniqueSlot ? true : undefined,
     maxDelayMs: job.maxDelayMs,
     keepResultMs: job.keepResultMs === 0 ? undefined : job.keepResultMs,
+    cost: job.cost === 1 ? undefined : job.cost,
     retainsFromDue: message?.retainsFromDue === true || undefined,
   } as const;
   if (!usesFanIn(job)) return options;
@@ -119,6 +120,7 @@ function describeInvalidOption(job: JobOptions): string | undefined {
   return (
     (ttlMs === 0 ? undefined : describeOutOfRange("ttl_ms", ttlMs, JOB_LIMITS.ttlMs)) ??
     (slot === "" ? undefined : describeInvalidSlot(slot)) ??
+    describeOutOfRange("cost", job.cost ?? 1, JOB_LIMITS.cost) ??
     describeOutOfRange("max_delay_ms", maxDelayMs ?? 0, JOB_LIMITS.maxDelayMs) ??
     (keepResultMs === 0
       ? undefined

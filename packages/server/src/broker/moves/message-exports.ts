@@ -132,6 +132,7 @@ export class MessageExports implements Omit<ExportApi, "importMessages"> {
           priority: job.priority,
           ...(isUnique ? { uniqueSlot: slot } : { slot }),
           keepResultMs,
+          cost: job.cost,
           ttlMs: leftMs === undefined ? ttlMs : Math.max(1, Math.min(leftMs, ttlMs)),
         },
         ...(read?.traceHeader !== undefined && { traceHeader: read.traceHeader }),

@@ -8,7 +8,7 @@ import {
   usesFanIn,
 } from "@kqueuey/contract";
 import { type BodyRecord, measureEnvelope } from "@kqueuey/queue";
-import { hasJobOptions, hasSlot, validateJobOptions } from "../messages/job-options.ts";
+import { hasSlot, storedOptionsOf, validateJobOptions } from "../messages/job-options.ts";
 import { sizeWithAttributes } from "../messages/message-limits.ts";
 import type { PublishedMessage, TopicAddress } from "../publish-api.ts";
 import type { TopicRoute } from "./topic-source.ts";
@@ -82,7 +82,8 @@ function unsupportedOption(message: PublishedMessage, isFifo: boolean): string |
     return "a published message cannot have a slot or a result: send it to a queue instead";
   if (usesFanIn(job))
     return "a published message cannot be a parent or a child, because it may have any number of copies: send it to a queue instead";
-  if (isFifo && (delayMs !== undefined || hasJobOptions(message)))
+  const { priority, ttlMs } = storedOptionsOf(message);
+  if (isFifo && (delayMs ?? priority ?? ttlMs) !== undefined)
     return "a message for a FIFO topic cannot have a delay, priority or time to live: use a standard topic";
   if (isFifo && message.groupId === undefined)
     return "a message for a FIFO topic must have a group id";

@@ -34,5 +34,7 @@ export function contentOfOptions(
 }
 
 function fieldsOf({ inFlight, rate }: LimitFields): LimitFields {
-  return { inFlight, rate: rate && { count: rate.count, perMs: rate.perMs, burst: rate.burst } };
+  if (rate === undefined) return { inFlight };
+  const { count, perMs, burst, unit } = rate;
+  return { inFlight, rate: { count, perMs, burst, unit: unit === "cost" ? unit : undefined } };
 }

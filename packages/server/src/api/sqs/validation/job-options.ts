@@ -33,8 +33,9 @@ const PREFIX = /^kqueuey\./i;
 const PRIORITY = "kqueuey.priority";
 const TTL = "kqueuey.ttlSeconds";
 const SLOT = "kqueuey.slot";
-/** It is not in `SPELLINGS`, because applications may already use similar names as ordinary attributes. */
+/** These two are not in `SPELLINGS`, because applications may already use similar names as ordinary attributes. */
 const UNIQUE_SLOT = "kqueuey.uniqueSlot";
+const COST = "kqueuey.cost";
 const MAX_DELAY = "kqueuey.maxDelaySeconds";
 const KEEP_RESULT = "kqueuey.keepResultSeconds";
 const COMPLETES = "kqueuey.completes";
@@ -67,6 +68,7 @@ export function readJobRequest(attributes: readonly MessageAttribute[]): JobRequ
     uniqueSlot: read(UNIQUE_SLOT, parseSlot),
     maxDelayMs: read(MAX_DELAY, secondsWithin(JOB_LIMITS.maxDelayMs)),
     keepResultMs: read(KEEP_RESULT, secondsWithin(JOB_LIMITS.keepResultMs)),
+    cost: read(COST, (text, name) => parseWholeNumber(text, name, JOB_LIMITS.cost)),
   };
   if (job.uniqueSlot !== undefined && job.slot !== undefined) {
     throw invalidParameter(UNIQUE_SLOT, job.uniqueSlot, `It cannot be combined with ${SLOT}.`);
@@ -115,12 +117,14 @@ function parseSlot(text: string, name: string): string {
 
 /** Returns a parser of whole seconds into the milliseconds of `range`. */
 function secondsWithin(range: Range): (text: string, name: string) => number {
-  return (text, name) => {
-    const [min, max] = [Math.ceil(range.min / SECOND), Math.floor(range.max / SECOND)];
-    const seconds = /^\d{1,10}$/.test(text) ? Number(text) : -1;
-    if (seconds >= min && seconds <= max) return seconds * SECOND;
-    throw invalidParameter(name, text, `It must be a whole number from ${min} to ${max}.`);
-  };
+  const seconds = { min: Math.ceil(range.min / SECOND), max: Math.floor(range.max / SECOND) };
+  return (text, name) => parseWholeNumber(text, name, seconds) * SECOND;
+}
+
+function parseWholeNumber(text: string, name: string, { min, max }: Range): number {
+  const value = /^\d{1,10}$/.test(text) ? Number(text) : -1;
+  if (value >= min && value <= max) return value;
+  throw invalidParameter(name, text, `It must be a whole number from ${min} to ${max}.`);
 }
 
 function parseCompletes(text: string): CompletedDelivery {
