@@ -15,6 +15,7 @@ import {
 import { type AuditedRecord, readRecord } from "./body-record.ts";
 import { type GroupCommand, readGroupCommand } from "./group-commands.ts";
 import { type ReportCommand, readReportCommand } from "./jobs/fan-in-commands.ts";
+import { type ChangeGroups, readChangeGroups } from "./jobs/group-changes.ts";
 import { type JobCommand, readJobCommand } from "./jobs/job-commands.ts";
 import { readScheduleCommand, type ScheduleCommand } from "./jobs/schedule-commands.ts";
 import { readFlags } from "./lease-flags.ts";
@@ -138,6 +139,7 @@ export type AuditedCommand =
           }
         | ({ readonly kind: "reserveQueue" } & Reservation)
         | GroupCommand
+        | ChangeGroups
         | TopicFields
         | ReportCommand
         | (ScheduleCommand & { readonly kind: "schedule" })
@@ -288,6 +290,7 @@ function readOther(
     const leases = readLeases(reader, false).map((each) => ({ acceptsEarlier: true, ...each }));
     return { kind: "tombstone", leases, ...common };
   }
+  if (kind === 129) return { ...common, ...readChangeGroups(reader) };
   if (kind === 121) {
     const messages = readStoredBatch(data, reader).map((each) => ({
       delayMs: undefined,

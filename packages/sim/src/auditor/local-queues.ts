@@ -6,8 +6,9 @@ import type { AttributeChanges } from "./attribute-reader.ts";
 import type { AuditedCommand } from "./entry-reader.ts";
 import { FifoRules } from "./fifo-rules.ts";
 import type { Definition, SyncQueue } from "./group-commands.ts";
+import { type GroupChange, withGroupChanges } from "./jobs/group-changes.ts";
 import { NO_JOB_ATTRIBUTES } from "./jobs/job-attributes.ts";
-import { reviewGroups, wakeGroups } from "./jobs/limits.ts";
+import { reviewLimits, wakeGroups } from "./jobs/limits.ts";
 import type { Moment } from "./model.ts";
 import { Fifo, Queue } from "./model.ts";
 import type { MoveTasks } from "./move-tasks.ts";
@@ -22,6 +23,12 @@ const DEFAULTS: ReadonlyMap<string, number> = new Map([
   ["maximumMessageBytes", 1_048_576],
   ["receiveWaitMs", 0],
 ]);
+const NO_CHANGES: AttributeChanges = {
+  numbers: new Map(),
+  deadLetter: "keep",
+  deduplicationScope: undefined,
+  fairness: undefined,
+};
 
 /** Holds the queues whose messages are in this group. `RemoteQueues` has what group 0 knows about the others. */
 export class LocalQueues {
@@ -50,17 +57,32 @@ export class LocalQueues {
     return this.#byName.get(label) ?? [];
   }
 
-  update(queue: Queue, changes: AttributeChanges, at: Moment): void {
+  /** `lifted` lists the message groups that the same command resumes. */
+  update(
+    queue: Queue,
+    changes: AttributeChanges,
+    at: Moment,
+    lifted: readonly string[] = [],
+  ): void {
     const delayBefore = queue.number("delayMs");
+    const before = queue.attributes.jobs;
     queue.attributes = changed(queue.attributes, changes);
     queue.jobs.history.setPeriod(queue.attributes.jobs.historyMs, at.now);
     queue.jobs.isUsed ||= changes.jobs !== undefined;
-    if (this.#rules.isUniform) reviewGroups(queue, at);
+    const { jobs } = queue.attributes;
+    queue.jobs.limitChanges.push({ index: at.index, atMs: at.now, jobs, lifted });
+    if (this.#rules.isUniform) reviewLimits(queue, before, at);
     else wakeGroups(queue, Number.POSITIVE_INFINITY);
     this.#rules.touched.add(queue);
     if (queue.fifo !== undefined) {
       this.#fifoRules.changeDelay(queue, queue.number("delayMs") - delayBefore, at);
     }
+  }
+
+  /** Applies a `changeGroups` to a queue of group 0. */
+  changeGroups(queue: Queue, changes: readonly GroupChange[], at: Moment): void {
+    const jobs = withGroupChanges(queue.attributes.jobs, changes);
+    this.update(queue, { ...NO_CHANGES, jobs }, at);
   }
 
   /** Brings a queue or partition to a version from group 0. An older version changes nothing. */
@@ -80,8 +102,9 @@ export class LocalQueues {
     const queue = known ?? this.#addQueue(id, attributes, partition);
     if (purges > (queue.synced?.purges ?? purges)) this.#rules.purge(queue, "purged", at);
     // A version lists all job attributes that are turned on, and not only those that have changed.
-    queue.attributes = { ...queue.attributes, jobs: NO_JOB_ATTRIBUTES };
-    this.update(queue, attributes, at);
+    const jobs = { ...NO_JOB_ATTRIBUTES, ...attributes.jobs };
+    const hasJobs = attributes.jobs !== undefined || queue.jobs.isUsed;
+    this.update(queue, { ...attributes, ...(hasJobs && { jobs }) }, at);
     queue.synced = { version, purges };
     if (wanted.isTopic) this.#topics.sync(queue, version, wanted.texts);
     queue.isPaused = wanted.isPaused;
@@ -121,6 +144,7 @@ export class LocalQueues {
     queue.publicId = parent;
     queue.jobs.isUsed = attributes.jobs !== undefined;
     queue.jobs.history.setPeriod(queue.attributes.jobs.historyMs, 0);
+    queue.jobs.limitChanges.push({ index: 0, atMs: 0, jobs: queue.attributes.jobs, lifted: [] });
     queue.firstNumber = firstNumber;
     queue.nextSequence = firstNumber;
     this.all.set(id, queue);

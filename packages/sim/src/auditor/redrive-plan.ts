@@ -25,8 +25,13 @@ export function readRedrivePlan(reader: ByteReader): RedrivePlan | undefined {
   const before = reader.u48();
   const routes = new Map<string, Route>();
   for (let left = reader.u16(); left > 0 && reader.ok; left--)
-    routes.set(`${SOURCE_KINDS[reader.u8()]} ${reader.u48()}`, readRoute(reader));
+    routes.set(readSource(reader), readRoute(reader));
   return { before, routes, rest: reader.u8() === 0 ? undefined : readRoute(reader) };
+}
+
+/** Decodes a recorded source into the name that `sourceOf` gives it. */
+export function readSource(reader: ByteReader): string {
+  return `${SOURCE_KINDS[reader.u8()]} ${reader.u48()}`;
 }
 
 function readRoute(reader: ByteReader): Route {

@@ -9,6 +9,7 @@ import type { AuditedCatalogue } from "./catalogue.ts";
 import type { AuditedCommand } from "./entry-reader.ts";
 import { Generations } from "./generations.ts";
 import type { PartitionQueue } from "./group-commands.ts";
+import { type GroupChange, withGroupChanges } from "./jobs/group-changes.ts";
 import { type JobAttributes, limitsGroups, NO_JOB_ATTRIBUTES } from "./jobs/job-attributes.ts";
 import type { Moment, Queue } from "./model.ts";
 import { type AuditedOutcome, done, rejected } from "./outcome.ts";
@@ -58,6 +59,11 @@ export class RemoteQueues {
 
   has(id: number): boolean {
     return this.#queues.has(id);
+  }
+
+  /** Returns the newest version of a queue, and its job attributes. */
+  latest(id: number): Readonly<Pick<RemoteQueue, "version" | "jobs">> | undefined {
+    return this.#queues.get(id);
   }
 
   retentionMsOf(id: number): number | undefined {
@@ -175,8 +181,9 @@ export class RemoteQueues {
     if (kind === "confirmSync") return this.#confirm(id, queue, command, at);
     if (kind === "confirmQueue" && this.#catalogue.isActive(id)) return done(false);
     if (kind === "confirmQueue" || kind === "forgetQueue") return rejected("wrong-state");
-    if (kind !== "setQueue" && kind !== "purgeQueue") return undefined;
+    if (kind !== "setQueue" && kind !== "purgeQueue" && kind !== "changeGroups") return undefined;
     if (queue.version === 0 || queue.isDeleting) return rejected("queue-not-found");
+    if (kind === "changeGroups") return changeGroups(queue, command.changes);
     const isPaused = kind === "setQueue" ? command.isPaused : undefined;
     if (isPaused === queue.isPaused) return rejected("not-as-expected");
     const rejection =
@@ -242,6 +249,14 @@ export class RemoteQueues {
     this.#queues.delete(id);
     this.#forgotten.add(id);
   }
+}
+
+/** Even a command that changes nothing makes a new version. */
+function changeGroups(queue: RemoteQueue, changes: readonly GroupChange[]): AuditedOutcome {
+  const rejection = setJobs(queue, withGroupChanges(queue.jobs, changes));
+  if (rejection !== undefined) return rejected(rejection);
+  queue.version += 1;
+  return done(true);
 }
 
 /** Changes the job attributes, or returns a rejection if the partitions could not enforce a new limit. */

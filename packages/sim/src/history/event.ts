@@ -18,6 +18,7 @@ export interface NewMessage {
   /** The options for the copies of a published message. */
   readonly priority?: "high" | "low";
   readonly ttlMs?: number;
+  readonly cost?: number;
   /** The access key of the caller, which owns the message. It is absent for an anonymous caller. */
   readonly sender?: string | undefined;
   /** The message group. */
@@ -40,6 +41,19 @@ export interface PresentedReceipt {
 
 /** What a client can do with a lease. */
 export type SettleAction = "tombstone" | "extend" | "release" | "undelivered" | "fail";
+
+/** One step of the cancellation of a message group's messages. */
+export interface GroupScan {
+  /** The id of the queue or partition. */
+  readonly partition: number;
+  readonly group: string;
+  /** If set, only the dead letters from the queue with this id match. */
+  readonly source: number | undefined;
+  /** The range of sequence numbers, without its end. */
+  readonly from: number;
+  readonly end: number;
+  readonly includesRunning: boolean;
+}
 
 /** A client's request. */
 export type Operation =
@@ -96,6 +110,7 @@ export type Operation =
       readonly queue: string;
       /** The follow-up messages that an acknowledgement publishes. */
       readonly published?: readonly NewMessage[];
+      readonly scan?: GroupScan;
     }
   /** Looks up the status of a message, and waits up to `waitMs` for its end. */
   | {
@@ -163,6 +178,19 @@ export interface MessageStatus {
   readonly failure: string;
 }
 
+/** What one step of a cancellation by filter has done with the matching messages, and where the next step starts. */
+export interface ScanCounts {
+  readonly cancelled: number;
+  readonly running: number;
+  readonly moving: number;
+  readonly next: number;
+}
+
+/** Returns the `result` of the response to such a step. */
+export function describeScan({ cancelled, running, moving, next }: ScanCounts): string {
+  return `${cancelled} cancelled, ${running} running and ${moving} moving before ${next}`;
+}
+
 /** The response that a client observed. */
 export type ClientResponse =
   | { readonly kind: "sent"; readonly messageIds: readonly MessageId[] }
@@ -170,7 +198,13 @@ export type ClientResponse =
   | { readonly kind: "settled"; readonly results: readonly Settled[] }
   | { readonly kind: "done"; readonly changed: boolean }
   /** The result of a command of job control, and the ids of the messages that it has sent. */
-  | { readonly kind: "job"; readonly result: string; readonly messageIds: readonly MessageId[] }
+  | {
+      readonly kind: "job";
+      readonly result: string;
+      readonly messageIds: readonly MessageId[];
+      /** The sequence number at which a scan continues. */
+      readonly next?: number;
+    }
   | ({
       readonly kind: "result";
       readonly owner?: string | undefined;

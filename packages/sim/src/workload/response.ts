@@ -11,12 +11,13 @@ import type {
 import { decodeBodyRecord, expandRecords, isIntactBodyRecord } from "@kqueuey/queue";
 import type { EngineReply, Granted } from "@kqueuey/replica";
 import { crc32 } from "../digests.ts";
-import type {
-  AttributeValues,
-  ClientResponse,
-  GrantedMessage,
-  MessageId,
-  Settled,
+import {
+  type AttributeValues,
+  type ClientResponse,
+  describeScan,
+  type GrantedMessage,
+  type MessageId,
+  type Settled,
 } from "../history/event.ts";
 
 /** The character with which bodies are padded. */
@@ -118,7 +119,7 @@ function responseOfOutcome(outcome: Exclude<Outcome, GrantedOutcome>): ClientRes
       return { kind: "job", result: outcome.result, messageIds: ids };
     }
     case "scanned":
-      return { kind: "done", changed: outcome.cancelled > 0 };
+      return { kind: "job", result: describeScan(outcome), messageIds: [], next: outcome.next };
     case "keyed":
     case "frozen":
     case "delivered":

@@ -14,6 +14,8 @@ export interface Rate {
   readonly count: number;
   readonly perMs: number;
   readonly burst: number;
+  /** If true, the rate counts the costs of the leased messages instead. */
+  readonly isInCosts: boolean;
 }
 
 /** A limit on leases. `inFlight` is infinity if only the rate is limited. */
@@ -29,6 +31,8 @@ export interface JobAttributes {
   readonly groupLimit: Limit;
   /** The limits that replace `groupLimit`, by the hash of the message group id. */
   readonly groupOverrides: ReadonlyMap<string, Limit>;
+  /** The hashes of the ids of the paused message groups. */
+  readonly pausedGroups: ReadonlySet<string>;
   readonly maxMessages: number;
   readonly deadLetterExpired: boolean;
   readonly strictPriority: boolean;
@@ -37,6 +41,8 @@ export interface JobAttributes {
 
 const NO_LIMIT: Limit = { inFlight: Number.POSITIVE_INFINITY, rate: undefined };
 const KEY_BYTES = 16;
+/** Added to the count of a rate in costs. */
+const IN_COSTS = 0x8000_0000;
 
 /** The attributes of a queue that uses no job feature. */
 export const NO_JOB_ATTRIBUTES: JobAttributes = {
@@ -44,6 +50,7 @@ export const NO_JOB_ATTRIBUTES: JobAttributes = {
   limit: NO_LIMIT,
   groupLimit: NO_LIMIT,
   groupOverrides: new Map(),
+  pausedGroups: new Set(),
   maxMessages: Number.POSITIVE_INFINITY,
   deadLetterExpired: false,
   strictPriority: false,
@@ -75,7 +82,16 @@ export function readJobAttributes(reader: ByteReader): Partial<JobAttributes> {
     ...(has(5) && { deadLetterExpired: reader.u8() === 1 }),
     ...(has(6) && { strictPriority: reader.u8() === 1 }),
     ...(has(7) && { historyMs: reader.u32() }),
+    ...(has(8) && {
+      pausedGroups: new Set(Array.from({ length: reader.u16() }, () => readGroupKey(reader))),
+    }),
   };
+}
+
+/** Skips the id of a message group, and returns its hash in hex. */
+export function readGroupKey(reader: ByteReader): string {
+  reader.text();
+  return toHex(reader.raw(KEY_BYTES));
 }
 
 function readRetryPolicy(reader: ByteReader): RetryPolicy | undefined {
@@ -84,10 +100,12 @@ function readRetryPolicy(reader: ByteReader): RetryPolicy | undefined {
   return initialMs === 0 ? undefined : policy;
 }
 
-function readLimit(reader: ByteReader): Limit {
-  const [inFlight, count] = [readMaximum(reader), reader.u32()];
-  const rate = count === 0 ? undefined : { count, perMs: reader.u32(), burst: reader.u32() };
-  return { inFlight, rate };
+/** Decodes a limit. */
+export function readLimit(reader: ByteReader): Limit {
+  const [inFlight, word] = [readMaximum(reader), reader.u32()];
+  if (word === 0) return { inFlight, rate: undefined };
+  const [count, perMs, burst] = [word % IN_COSTS, reader.u32(), reader.u32()];
+  return { inFlight, rate: { count, perMs, burst, isInCosts: word > IN_COSTS } };
 }
 
 function readMaximum(reader: ByteReader): number {
@@ -97,9 +115,7 @@ function readMaximum(reader: ByteReader): number {
 
 function readOverrides(reader: ByteReader): Map<string, Limit> {
   const overrides = new Map<string, Limit>();
-  for (let left = reader.u16(); left > 0 && reader.ok; left--) {
-    reader.text();
-    overrides.set(toHex(reader.raw(KEY_BYTES)), readLimit(reader));
-  }
+  for (let left = reader.u16(); left > 0 && reader.ok; left--)
+    overrides.set(readGroupKey(reader), readLimit(reader));
   return overrides;
 }

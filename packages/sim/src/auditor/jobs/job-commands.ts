@@ -4,6 +4,7 @@ import { longMs } from "../attribute-reader.ts";
 import { readFlags } from "../lease-flags.ts";
 import type { LocatedBody } from "../located-body.ts";
 import { type FanInOptions, readFanInOptions, readShippedFanIn } from "./fan-in-commands.ts";
+import { readScanStep, type ScanStep } from "./scan-step.ts";
 
 /** The priorities in the order of delivery. */
 export const PRIORITIES = ["high", "normal", "low"] as const;
@@ -26,6 +27,8 @@ export interface SendOptions extends FanInOptions {
   readonly keepResultMs: number;
   /** The access key that owns the result. */
   readonly owner?: string | undefined;
+  /** Undefined means a cost of 1. */
+  readonly cost?: number | undefined;
 }
 
 /** A message with job options. */
@@ -40,7 +43,7 @@ export interface FailedAttempt {
 }
 
 /** The job record that travels with a message to another Raft group. */
-export interface ShippedJob extends Pick<FanInOptions, "place" | "children"> {
+export interface ShippedJob extends Pick<SendOptions, "place" | "children" | "cost"> {
   readonly ttlMs?: number;
   readonly isUnique?: boolean;
   readonly movedSlot?: { readonly name: string; readonly leftAtMs: number };
@@ -117,6 +120,7 @@ export type JobCommand =
   | Completion
   | { readonly step: "completeBatch"; readonly completions: readonly Completion[] }
   | MessageChange
+  | ScanStep
   | { readonly step: "storeRuns"; readonly offers: readonly RunOffer[] };
 
 /** The options of a message that was sent without job control. */
@@ -144,7 +148,10 @@ const UNIQUE_RECORD = 0x80;
 const UNIQUE_OPTION = 0x20;
 /** Added to the priority of options if those of fan-in follow. */
 const FAN_IN_OPTION = 0x08;
+/** Added to the priority of options if a cost follows. */
+const COST_OPTION = 0x04;
 const MOVED_SLOT = 2;
+const COST_TAG = 128;
 /** Added to the time for which a result is kept if its owner follows. */
 const HAS_OWNER = 0x8000_0000;
 
@@ -190,6 +197,8 @@ export function readJobCommand(
         message,
       };
     }
+    case 133:
+      return readScanStep(reader);
     case 123:
       return readRemoveMessages(reader);
     case 53:
@@ -259,7 +268,8 @@ export function readShippedJob(reader: ByteReader): ShippedJob {
     return { number: stored % 2 ** 31, failure: reader.text(), isBeforeRedrive: stored >= 2 ** 31 };
   });
   const isUnique = first >= UNIQUE_RECORD;
-  const kept = { priority, keepResultMs, attempts, ...readShippedFanIn(reader) };
+  const cost = reader.peek() === COST_TAG ? readTaggedCost(reader) : undefined;
+  const kept = { priority, keepResultMs, attempts, cost, ...readShippedFanIn(reader) };
   const job = { isUnique, ttlMs, owner, followUp: undefined, ...kept };
   const tag = reader.u8();
   if (tag === 0) return job;
@@ -267,6 +277,11 @@ export function readShippedJob(reader: ByteReader): ShippedJob {
     return { movedSlot: { name: reader.text(), leftAtMs: reader.u48() }, ...job };
   reader.skip(1);
   return { followUp: readOptions(reader), ...kept };
+}
+
+function readTaggedCost(reader: ByteReader): number {
+  reader.skip(1);
+  return reader.u32();
 }
 
 /** Decodes the options of a message. */
@@ -291,11 +306,13 @@ export function readOptions(reader: ByteReader): SendOptions {
 
 function readPriority(
   reader: ByteReader,
-): Pick<SendOptions, "priority" | "isUnique"> & FanInOptions {
+): Pick<SendOptions, "priority" | "isUnique" | "cost"> & FanInOptions {
   const byte = reader.u8();
-  const priority = must(PRIORITIES[byte & ~(UNIQUE_OPTION | FAN_IN_OPTION)], "a known priority");
+  const flags = UNIQUE_OPTION | FAN_IN_OPTION | COST_OPTION;
+  const priority = must(PRIORITIES[byte & ~flags], "a known priority");
+  const cost = (byte & COST_OPTION) !== 0 && { cost: reader.u32() };
   const fanIn = (byte & FAN_IN_OPTION) !== 0 && readFanInOptions(reader);
-  return { priority, isUnique: byte >= UNIQUE_OPTION, ...fanIn };
+  return { priority, isUnique: byte >= UNIQUE_OPTION, ...cost, ...fanIn };
 }
 
 function readResultOptions(reader: ByteReader): Pick<SendOptions, "keepResultMs" | "owner"> {

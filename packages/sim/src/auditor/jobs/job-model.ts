@@ -1,9 +1,11 @@
 /** The auditor's model of what job control adds to messages and queues, and the records that the checkers read. */
 
-import type { MessageId, MessageStatus } from "../../history/event.ts";
+import type { MessageId, MessageStatus, ScanCounts } from "../../history/event.ts";
 import type { Ending, Parent, Place } from "./fan-in-model.ts";
 import { HistoryModel } from "./history-model.ts";
+import type { JobAttributes } from "./job-attributes.ts";
 import type { FailedAttempt, Priority, RunOffer } from "./job-commands.ts";
+import type { ScanStep } from "./scan-step.ts";
 
 /** The job record of a message. Times are in cluster time. A number that is 0 and a text that is empty do not apply. */
 export interface Job {
@@ -31,6 +33,8 @@ export interface Job {
   readonly place?: Place | undefined;
   /** The number of places of a parent. It stays set after the release. */
   readonly children?: number | undefined;
+  /** Undefined means a cost of 1. */
+  readonly cost?: number | undefined;
 }
 
 /** A period of cluster time, without its end. */
@@ -42,8 +46,25 @@ export interface Span {
 /** A token bucket, as the time in microseconds at which it is full again. */
 export interface Bucket {
   readonly fullAtUs: number;
-  /** The cluster time at which the last token was taken. */
+  /** The cluster time at which the last token was taken, or at which the debt of that charge is paid. */
   readonly takenAt: number;
+}
+
+/** The job attributes of a queue from the entry at `index` on, whose cluster time is `atMs`. */
+export interface LimitChange {
+  readonly index: number;
+  readonly atMs: number;
+  readonly jobs: JobAttributes;
+  /** The message groups whose holds and debts the change has lifted. */
+  readonly lifted: readonly string[];
+}
+
+/** A hold that a worker has asked for. `version` is the one that the queue had from group 0 at that time, or 0. */
+export interface OwnHold {
+  readonly group: string;
+  readonly ms: number;
+  readonly index: number;
+  readonly version: number;
 }
 
 /** The first offer of a run to a partition, and what became of it. */
@@ -102,9 +123,17 @@ export class QueueJobs {
   /** Every hold of each message group. */
   readonly holds: Map<string, Span[]> = new Map();
   /** The holds that workers asked for here, as opposed to those copied from other partitions. */
-  readonly ownHolds: { readonly group: string; readonly ms: number; readonly index: number }[] = [];
+  readonly ownHolds: OwnHold[] = [];
+  /** The attributes with which the queue was created, and every change of them. */
+  readonly limitChanges: LimitChange[] = [];
+  /** Whether a charge has ever left a bucket in debt. */
+  hasHadDebt = false;
+  /** Whether a resume has ever ended a hold. */
+  hasLiftedHold = false;
   /** The cluster time at which each parked FIFO message group returns to the rotation. */
   readonly wakeups: Map<string, number> = new Map();
+  /** Every step of a cancellation by filter, with its counts. */
+  readonly scans: (ScanCounts & { readonly step: ScanStep })[] = [];
   /** By the number of the run. */
   readonly runDecisions: Map<number, RunDecision> = new Map();
   /** The follow-up messages of this queue's acknowledgements. */
@@ -130,10 +159,10 @@ export class QueueJobs {
 export function jobFor(options: Partial<Job>): Job | undefined {
   const { priority = "normal", ttlMs = 0, keepResultMs = 0, slot = "", attempts = [] } = options;
   const isPlain = priority === "normal" && ttlMs + keepResultMs + attempts.length === 0;
-  const { owner, isUnique, place, children } = options;
-  if (isPlain && slot === "" && (place ?? children) === undefined) return undefined;
+  const { owner, isUnique, place, children, cost } = options;
+  if (isPlain && slot === "" && (place ?? children ?? cost) === undefined) return undefined;
   const job = { ...PLAIN_JOB, priority, ttlMs, keepResultMs, owner, slot, isUnique, attempts };
-  return { place, children, ...job };
+  return { place, children, cost, ...job };
 }
 
 /** Returns what a message keeps when it moves to another queue. */

@@ -1,15 +1,16 @@
-/** The auditor's model of limits: token buckets, in-flight limits and holds of message groups. */
+/** The auditor's model of limits: token buckets, in-flight limits, holds and pauses of message groups. */
 import type { Message, Moment, Queue } from "../model.ts";
-import { type Limit, limitOfGroup, type Rate } from "./job-attributes.ts";
+import { type JobAttributes, type Limit, limitOfGroup, type Rate } from "./job-attributes.ts";
 import type { Bucket } from "./job-model.ts";
 
 /** The key of the queue's own bucket. */
 const WHOLE_QUEUE = "";
 const FULL: Bucket = { fullAtUs: 0, takenAt: 0 };
 
-/** Returns the cluster time from which a message group may have a lease, or infinity if a lease has to end first. */
+/** Returns the cluster time from which a message group may have a lease, or infinity if time alone does not free it. */
 export function groupFreeAt(queue: Queue, group: string): number {
   if (group === "") return 0;
+  if (queue.attributes.jobs.pausedGroups.has(group)) return Number.POSITIVE_INFINITY;
   const limit = limitOfGroup(queue.attributes.jobs, group);
   if (queue.fifo === undefined && Number.isFinite(limit.inFlight)) {
     const leased = [...queue.live.values()].filter(
@@ -48,11 +49,32 @@ export function wakeGroups({ jobs, fifo }: Queue, time: number): void {
   }
 }
 
-/** Applies changed limits to the parked FIFO groups. Only those that may have a lease now return to the rotation. */
-export function reviewGroups(queue: Queue, at: Moment): void {
+/**
+ * Applies changed limits and pauses. A new rate of the queue ends its debt. The parked FIFO groups that may have a lease
+ * now return to the rotation, in the order in which the attributes name them.
+ */
+export function reviewLimits(queue: Queue, before: JobAttributes, at: Moment): void {
   const { wakeups } = queue.jobs;
-  for (const group of wakeups.keys()) wakeups.set(group, groupFreeAt(queue, group));
-  wakeGroups(queue, at.now);
+  const { limit, groupOverrides } = queue.attributes.jobs;
+  if (JSON.stringify(limit.rate) !== JSON.stringify(before.limit.rate))
+    clearDebt(queue, WHOLE_QUEUE, at);
+  const named = [...before.groupOverrides.keys(), ...groupOverrides.keys(), ...before.pausedGroups];
+  for (const group of [...named, ...wakeups.keys()]) reviewGroup(queue, group, at);
+}
+
+function reviewGroup(queue: Queue, group: string, at: Moment): void {
+  const { wakeups } = queue.jobs;
+  if (!wakeups.delete(group)) return;
+  const freeAt = groupFreeAt(queue, group);
+  if (freeAt > at.now) wakeups.set(group, freeAt);
+  else queue.fifo?.groups.unpark(group);
+}
+
+/** Leaves a bucket that is in debt empty. */
+function clearDebt({ jobs }: Queue, key: string, { now }: Moment): void {
+  const bucket = jobs.buckets.get(key);
+  if (bucket !== undefined && bucket.takenAt > now)
+    jobs.buckets.set(key, { ...bucket, takenAt: now });
 }
 
 /** Returns how many leases the queue's own limit allows now. */
@@ -63,34 +85,45 @@ export function queueAllowance(queue: Queue, at: Moment): number {
 }
 
 /** Takes the tokens for a lease of the message from the buckets of its queue and its group. */
-export function charge({ queue, group }: Message, at: Moment): void {
+export function charge({ queue, group, job }: Message, { now }: Moment): void {
   const { jobs } = queue.attributes;
-  takeToken(queue, WHOLE_QUEUE, jobs.limit, at);
-  takeToken(queue, group, limitOfGroup(jobs, group), at);
+  const { buckets } = queue.jobs;
+  const limits = [[WHOLE_QUEUE, jobs.limit] as const, [group, limitOfGroup(jobs, group)] as const];
+  for (const [key, { rate }] of limits) {
+    if (rate === undefined) continue;
+    const bucket = afterCharge(buckets.get(key) ?? FULL, rate, job?.cost ?? 1, now);
+    buckets.set(key, bucket);
+    queue.jobs.hasHadDebt ||= bucket.takenAt > now;
+  }
 }
 
 function tokensIn(bucket: Bucket, rate: Rate, now: number): number {
   const missingUs = Math.max(0, fullAtUs(bucket, rate) - now * 1_000);
-  return rate.burst - Math.ceil(missingUs / intervalUs(rate));
+  const { count, perMs, isInCosts } = rate;
+  const missing = isInCosts ? (missingUs * count) / (perMs * 1_000) : missingUs / refillUs(rate, 1);
+  return rate.burst - Math.ceil(missing);
 }
 
 function nextTokenAt({ jobs }: Queue, key: string, { rate }: Limit): number {
   if (rate === undefined) return 0;
   const bucket = jobs.buckets.get(key) ?? FULL;
-  return Math.ceil((fullAtUs(bucket, rate) - (rate.burst - 1) * intervalUs(rate)) / 1_000);
+  return Math.ceil((fullAtUs(bucket, rate) - Math.floor(refillUs(rate, rate.burst - 1))) / 1_000);
 }
 
-function takeToken({ jobs }: Queue, key: string, { rate }: Limit, { now }: Moment): void {
-  if (rate === undefined) return;
-  const fromUs = Math.max(fullAtUs(jobs.buckets.get(key) ?? FULL, rate), now * 1_000);
-  jobs.buckets.set(key, { fullAtUs: fromUs + intervalUs(rate), takenAt: now });
+/** No cost of the workload comes near the longest debt. */
+function afterCharge(bucket: Bucket, rate: Rate, cost: number, now: number): Bucket {
+  const chargeUs = Math.ceil(refillUs(rate, rate.isInCosts ? cost : 1));
+  const untilUs = Math.max(fullAtUs(bucket, rate), now * 1_000) + chargeUs;
+  const paidAt = Math.ceil((untilUs - Math.ceil(refillUs(rate, rate.burst))) / 1_000);
+  return { fullAtUs: untilUs, takenAt: Math.max(now, paidAt) };
 }
 
 /** After a change of the rate, the bucket counts as having been at most empty when its last token was taken. */
 function fullAtUs(bucket: Bucket, rate: Rate): number {
-  return Math.min(bucket.fullAtUs, bucket.takenAt * 1_000 + rate.burst * intervalUs(rate));
+  return Math.min(bucket.fullAtUs, bucket.takenAt * 1_000 + Math.ceil(refillUs(rate, rate.burst)));
 }
 
-function intervalUs({ count, perMs }: Rate): number {
-  return Math.ceil((perMs * 1_000) / count);
+/** Returns the time in which a rate adds this many tokens. Only a rate of deliveries rounds the time of each token. */
+function refillUs({ count, perMs, isInCosts }: Rate, tokens: number): number {
+  return isInCosts ? (tokens * perMs * 1_000) / count : tokens * Math.ceil((perMs * 1_000) / count);
 }

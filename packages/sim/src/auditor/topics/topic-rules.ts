@@ -183,7 +183,8 @@ function optionsOf({
   isDeadLetter,
 }: ShippedCopy): SendOptions & { readonly ageMs: number } {
   if (copyOptions === undefined) return { ...NO_OPTIONS, ageMs };
-  if (isDeadLetter) return { ...NO_OPTIONS, priority: copyOptions.priority, ageMs };
+  const { priority, cost } = copyOptions;
+  if (isDeadLetter) return { ...NO_OPTIONS, priority, cost, ageMs };
   return { ...copyOptions, ageMs: ageMs + copyOptions.ageMs };
 }
 
