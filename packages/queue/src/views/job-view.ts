@@ -25,6 +25,7 @@ import type { EndedMessage } from "../state/queue-jobs.ts";
 import type { JobEventCounts } from "../state/statistics/job-events.ts";
 import { type SequenceRange, unindexedRanges } from "./messages/unindexed-keys.ts";
 import { growsSchedules, type JobMemory, measureJobMemory } from "./queues/job-memory.ts";
+import { type PausedBacklog, pausedGroupsOf, viewPausedBacklog } from "./queues/paused-view.ts";
 import { type RunnableJobs, viewRunnable } from "./queues/runnable-view.ts";
 import type { ResultView } from "./results/result-view.ts";
 import { viewResult, watchMessage } from "./results/result-view.ts";
@@ -142,18 +143,27 @@ export class JobsView {
     const schedules = schedulesOf(this.#core, queueId)?.schedules.size ?? 0;
     if (queue === undefined) return schedules === 0 ? undefined : { ...NO_JOB_COUNTS, schedules };
     const { fair, fifo, jobs } = queue;
-    const limitedGroups = fair?.parked.size ?? fifo?.groups.parkedCount ?? 0;
+    const parked = fair?.parked.size ?? fifo?.groups.parkedCount ?? 0;
+    let limitedGroups = parked;
+    for (const group of pausedGroupsOf(queue).keys())
+      if ((queue.groups?.parkedUntil(group) ?? 0) > 0) limitedGroups -= 1;
     const stalledParents = jobs?.parents?.stalledAt(this.#core.now) ?? 0;
     return {
       ...(stalledParents > 0 && { stalledParents }),
       availableHigh: fair?.readyWith("high") ?? 0,
       availableLow: fair?.readyWith("low") ?? 0,
       limitedGroups,
-      blockedGroups: fifo ? fifo.groups.count - fifo.groups.inRound - limitedGroups : 0,
+      blockedGroups: fifo ? fifo.groups.count - fifo.groups.inRound - parked : 0,
       schedules,
       slots: jobs?.slots.size ?? 0,
       results: jobs?.results.size ?? 0,
     };
+  }
+
+  /** Returns the available messages of the queue's paused groups, or undefined if there are none. */
+  pausedBacklog(queueId: QueueId): PausedBacklog | undefined {
+    const queue = this.#core.queues.get(queueId);
+    return queue?.attributes.jobs?.pausedGroups && viewPausedBacklog(this.#core, queue);
   }
 
   /** Counts the jobs that run or could start at the cluster time `nowMs`. Returns undefined for an unknown queue. */

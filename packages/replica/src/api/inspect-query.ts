@@ -9,6 +9,7 @@ import type {
   GroupBacklog,
   GroupCandidate,
   MessageView,
+  PausedBacklog,
   PeekOrder,
   QueueId,
   QueueSources,
@@ -232,6 +233,7 @@ export interface QueueActivity {
   readonly stalledParents?: number;
   /** The messages for which a worker has reported a failure. Absent if it is 0. */
   readonly failedMessages?: number;
+  readonly pausedBacklog?: PausedBacklog;
 }
 
 /** The workers of one partition. They cannot simply be added up, because a worker visits many partitions. */

@@ -45,9 +45,11 @@ export function* groupActivity(
     const limit = activeLimitOf(queue, sources);
     const isEmpty = queue.available + queue.inFlight + queue.delayed === 0;
     const failedMessages = isEmpty ? 0 : sources.machine.backlog(id).failed;
-    if (failed + workers + stalled + failedMessages === 0 && limit === undefined) return;
+    const pausedBacklog = sources.machine.jobs.pausedBacklog(id);
+    const isQuiet = failed + workers + stalled + failedMessages === 0;
+    if (isQuiet && (limit ?? pausedBacklog) === undefined) return;
     const counts = { ...stalledField(stalled), ...(failedMessages > 0 && { failedMessages }) };
-    queues.push({ id, failed, workers, limit, ...counts });
+    queues.push({ id, failed, workers, limit, ...counts, ...(pausedBacklog && { pausedBacklog }) });
   };
   yield* forEachSlice(sources.all, (slice) => {
     for (const queue of slice) visit(queue);

@@ -2,7 +2,13 @@
  * The read-only part of `Broker`: peeking at messages, explaining them and listing queue statistics. No call leases a
  * message.
  */
-import type { BodyAttribute, FinishOutcome, Limit, Restriction } from "@kqueuey/queue";
+import type {
+  BodyAttribute,
+  FinishOutcome,
+  Limit,
+  PausedBacklog,
+  Restriction,
+} from "@kqueuey/queue";
 import type { ActiveLimit, JobHolder } from "@kqueuey/replica";
 import type { CallContext } from "./call-context.ts";
 import type { DeadLetterSelection } from "./dead-letter-api.ts";
@@ -206,6 +212,8 @@ export interface QueueStats {
   readonly heldDeadLetters?: number | undefined;
   /** The limit that holds back the available messages, if one does. */
   readonly limitedBy?: ActiveLimit;
+  /** The available messages that are in paused message groups. Absent if there are none, and in totals. */
+  readonly pausedBacklog?: PausedBacklog;
   /** The messages that expired since this node loaded its state. Unlike the other fields, it is not the leader's. */
   readonly expired: number;
   /** The Unix time of the most recent of those expiries. */

@@ -88,10 +88,13 @@ function omitUndeclarable(
     tags,
     awsAttributes = [],
     pausedAtMs,
-  }: Pick<StoredQueue, "tags" | "awsAttributes" | "pausedAtMs">,
+    pausedGroups,
+  }: Pick<StoredQueue, "tags" | "awsAttributes" | "pausedAtMs" | "pausedGroups">,
   subject: string,
 ): void {
   if (pausedAtMs !== undefined) omitted.push(`the pause of ${subject}`);
+  if (pausedGroups !== undefined)
+    omitted.push(`the pauses of message groups of ${subject} (${pausedGroups})`);
   for (const [kind, names] of Object.entries({
     tags: Object.keys(tags),
     "AWS attributes": awsAttributes,

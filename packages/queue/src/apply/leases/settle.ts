@@ -8,6 +8,7 @@ import { assert } from "@kqueuey/base";
 import { DEAD_LETTER_NOW, EXTEND_REVIVES, type LeaseFlag } from "../../format/commands/command.ts";
 import { readLeaseFlags } from "../../format/commands/lease-flags.ts";
 import { SETTLED } from "../../format/commands/outcome.ts";
+import { keyText } from "../../format/keys.ts";
 import { LEASE_TOTAL_MS_MAX } from "../../format/limits.ts";
 import { hasLimits } from "../../format/queues/job-attributes.ts";
 import type { Core } from "../../state/core.ts";
@@ -27,6 +28,7 @@ import {
   requeue,
 } from "../dead-letters/dead-letter.ts";
 import { recordFinished, recordUncountedRun } from "../history/recording.ts";
+import { isGroupPaused } from "../limits/delivery-limits.ts";
 import { storeFailure } from "../limits/memory-cap.ts";
 import { dropIfCancelled } from "../messages/cancelled-lease.ts";
 import { isAcknowledged, isCancelled, recordFailedAttempt } from "../messages/job-index.ts";
@@ -165,14 +167,22 @@ export function hasLeaseEnded(core: Core, page: QueuePage, position: number): bo
 
 /**
  * Whether an expired lease may still be extended. In a FIFO queue it may not, because the expiry has already unlocked
- * the message group. Nor may it in a queue with limits, where another lease may have taken its place.
+ * the message group. Nor may it in a queue with limits, where another lease may have taken its place, or
+ * in a paused message group, where no lease may start.
  */
 export function isRevivable(page: QueuePage, position: number): boolean {
-  if (hasLimits(page.queue.attributes.jobs)) return false;
+  const { queue } = page;
+  if (hasLimits(queue.attributes.jobs) || isInPausedGroup(queue, page.group(position)))
+    return false;
   return (
-    page.queue.fifo === undefined &&
+    queue.fifo === undefined &&
     (page.state(position) !== STATE.delayed || isBackingOff(page, position))
   );
+}
+
+function isInPausedGroup(queue: QueueState, group: number): boolean {
+  const key = group === 0 ? undefined : queue.groups?.keyOf(group);
+  return key !== undefined && isGroupPaused(queue, keyText(key));
 }
 
 function isBackingOff(page: QueuePage, position: number): boolean {

@@ -1,11 +1,14 @@
 /** Cheap per-queue message counts and cumulative counters, for monitoring many queues at once. */
 
 import type { QueueId } from "../../format/ids.ts";
+import { PRIORITIES } from "../../format/messages/message-options.ts";
 import { SETTING_PREFIX } from "../../format/queues/setting-prefix.ts";
 import type { Core } from "../../state/core.ts";
 import type { Page } from "../../state/pages/page.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
+import { NO_REFERENCE, positionOf, referenceTo } from "../../state/pages/page-pool.ts";
 import type { QueueState } from "../../state/queue.ts";
+import { pausedGroupsOf } from "./paused-view.ts";
 
 /** The current message counts of a queue. */
 export interface QueueLoad {
@@ -97,7 +100,7 @@ function indexAfter(ids: readonly number[], after: number): number {
 
 /** The state of a queue's backlog, beyond its message counts. */
 export interface Backlog {
-  /** The cluster second since which the oldest message that is not delayed has waited, or undefined without one. */
+  /** The cluster second since which the oldest message has waited that is neither delayed nor in a paused group. */
   readonly waitingSince: number | undefined;
   /** The number of stored messages that have a failure reason. */
   readonly failed: number;
@@ -105,18 +108,22 @@ export interface Backlog {
 
 /** Limits the pages that one view reads message by message, because a queue can hold millions of delayed messages. */
 const PAGES_READ_MAX = 4;
+/** Limits the message groups whose first messages one view compares, in a queue that has paused groups. */
+const GROUPS_READ_MAX = 2_000;
 
 /** Describes the backlog of a queue. A queue that does not exist has none. */
 export function viewBacklog(core: Core, queueId: QueueId): Backlog {
   const queue = core.queues.get(queueId);
   if (queue === undefined) return { waitingSince: undefined, failed: 0 };
-  const since = waitingSinceOf(queue);
+  const paused = pausedGroupsOf(queue);
+  const since = paused.size === 0 ? waitingSinceOf(queue) : waitingSinceBeside(core, queue, paused);
   return { waitingSince: Number.isFinite(since) ? since : undefined, failed: queue.failures.size };
 }
 
 /** Beyond the page limit, only the first page with an available message is read, and only if nothing was found yet. */
-function waitingSinceOf({ pages, available, inFlight, fifo, attributes }: QueueState): number {
-  const delaySecondsMax = fifo === undefined ? Infinity : Math.ceil(attributes.delayMs / 1_000);
+function waitingSinceOf(queue: QueueState): number {
+  const { pages, available, inFlight } = queue;
+  const delaySecondsMax = delaySecondsMaxOf(queue);
   let since = Number.POSITIVE_INFINITY;
   if (available + inFlight === 0) return since;
   for (let position = 0; ; position++) {
@@ -130,22 +137,78 @@ function waitingSinceOf({ pages, available, inFlight, fifo, attributes }: QueueS
   }
 }
 
-/**
- * An available message that was sent with a delay has waited since the delay ended. That time is not checkpointed and a
- * lease overwrites it, so every other message counts from the time at which it was enqueued. A FIFO message has no
- * delay but the queue's. A later time comes from its release behind a failed message, which must not reset its age.
- */
+/** The paused groups may fill any number of pages, so the other messages are found through their own groups. */
+function waitingSinceBeside(
+  core: Core,
+  queue: QueueState,
+  paused: ReadonlyMap<number, string>,
+): number {
+  const delaySecondsMax = delaySecondsMaxOf(queue);
+  let since = Number.POSITIVE_INFINITY;
+  for (const reference of [...firstMessagesOf(queue), ...firstLeasesOf(queue)]) {
+    if (reference === NO_REFERENCE) continue;
+    const [page, position] = [core.pool.pageOf(reference), positionOf(reference)];
+    if (page.state(position) === STATE.delayed || paused.has(page.group(position))) continue;
+    since = Math.min(since, dueSecondOf(page, position, delaySecondsMax));
+  }
+  return since;
+}
+
+/** Yields the first message of each FIFO group, or the first ready messages of each group of a standard queue. */
+function* firstMessagesOf({ pages, groups, fair, fifo }: QueueState): Iterable<number> {
+  const levels = PRIORITIES.flatMap((priority) => fair?.level(priority) ?? []);
+  for (const level of levels) yield level.first(0);
+  for (const isRedelivered of fifo === undefined ? [true, false] : []) {
+    const page = pages.firstReady(isRedelivered);
+    if (page !== undefined) yield referenceTo(page, page.nextReady(0, isRedelivered));
+  }
+  let left = GROUPS_READ_MAX;
+  for (const group of groups?.all() ?? []) {
+    if (left-- === 0) return;
+    if (fifo !== undefined) yield fifo.groups.first(group);
+    for (const level of levels) yield level.first(group);
+  }
+}
+
+/** Yields the in-flight messages of a standard queue's first pages that have other than ready messages. */
+function* firstLeasesOf({ pages, inFlight, fifo }: QueueState): Iterable<number> {
+  let left = inFlight > 0 && fifo === undefined ? PAGES_READ_MAX : 0;
+  for (let at = 0; left > 0; at++) {
+    const page = pages.at(at);
+    if (page === undefined) return;
+    if (page.live === page.freshCount + page.redeliveredCount + page.groupedReady) continue;
+    left -= 1;
+    for (let position = 0; position < page.used; position++)
+      if (page.state(position) === STATE.leased) yield referenceTo(page, position);
+  }
+}
+
+function delaySecondsMaxOf({ fifo, attributes }: QueueState): number {
+  return fifo === undefined ? Infinity : Math.ceil(attributes.delayMs / 1_000);
+}
+
 function waitingSinceIn(page: Page, delaySecondsMax: number): number {
   let since = Number.POSITIVE_INFINITY;
   for (let position = 0; position < page.used; position++) {
     const state = page.state(position);
     if (state === STATE.dead || state === STATE.delayed) continue;
-    const enqueued = page.enqueuedSecond(position);
-    const visible = state === STATE.fresh ? Math.floor(page.visibleAt(position) / 1_000) : enqueued;
-    const due = Math.min(visible, enqueued + delaySecondsMax);
-    since = Math.min(since, Math.max(due, enqueued));
+    const due = dueSecondOf(page, position, delaySecondsMax);
+    since = Math.min(since, due);
     // Dead letters, replacements in slots and delayed messages are not stored in the order of their ages.
-    if (since <= page.oldestSecond || (due <= enqueued && page.origin === undefined)) return since;
+    const isInOrder = due === page.enqueuedSecond(position) && page.origin === undefined;
+    if (since <= page.oldestSecond || isInOrder) return since;
   }
   return since;
+}
+
+/**
+ * An available message that was sent with a delay has waited since the delay ended. That time is not checkpointed and a
+ * lease overwrites it, so every other message counts from the time at which it was enqueued. A FIFO message has no
+ * delay but the queue's. A later time comes from its release behind a failed message, which must not reset its age.
+ */
+function dueSecondOf(page: Page, position: number, delaySecondsMax: number): number {
+  const enqueued = page.enqueuedSecond(position);
+  if (page.state(position) !== STATE.fresh) return enqueued;
+  const visible = Math.floor(page.visibleAt(position) / 1_000);
+  return Math.max(enqueued, Math.min(visible, enqueued + delaySecondsMax));
 }

@@ -15,6 +15,7 @@ import { FIFO_IN_FLIGHT_MAX } from "../../format/limits.ts";
 import type { FairState } from "../../state/order/fair-state.ts";
 import type { GroupTable } from "../../state/order/group-table.ts";
 import type { QueueState } from "../../state/queue.ts";
+import { pausedGroupsOf } from "./paused-view.ts";
 
 /** The most message groups whose limits one view evaluates. It assumes that any others have an unused default limit. */
 export const EXAMINED_GROUPS_MAX = 256;
@@ -43,13 +44,15 @@ export function viewRunnable(queue: QueueState, now: number): RunnableJobs {
   return { startable: Math.min(allowed, messages), running: inFlight };
 }
 
-/** A FIFO group that is at its limit stays in the round until a receive reaches it. */
+/** A FIFO group that is paused or at its limit stays in the round until a receive reaches it. */
 function startableFifoGroups(queue: QueueState, groups: GroupTable, now: number): number {
   let startable = groups.inRound;
   if (!limitsGroups(queue)) return startable;
+  const paused = pausedGroupsOf(queue);
+  for (const group of paused.keys()) if (groups.ticket(group) > 0) startable -= 1;
   let group = groups.roundFirst;
   for (let left = EXAMINED_GROUPS_MAX; left > 0 && group !== 0; left--) {
-    if (groupAllowance(queue, group, now) === 0) startable -= 1;
+    if (!paused.has(group) && groupAllowance(queue, group, now) === 0) startable -= 1;
     group = groups.nextInRound(group);
   }
   return startable;

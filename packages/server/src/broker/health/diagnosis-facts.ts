@@ -3,7 +3,10 @@ import { formatCount, formatNames, formatShortDuration } from "@kqueuey/contract
 import type { PeekedMessage, QueueStats } from "../inspect-api.ts";
 import type { HostWork, QueueWork, QueueWorker } from "../worker-api.ts";
 
-/** The statistics of a queue, and what the catalogue and the leaders add to them. */
+/**
+ * The statistics of a queue, and what the catalogue and the leaders add to them. `available` leaves out the messages of
+ * `pausedBacklog`, which wait for no worker.
+ */
 export interface DiagnosedStats extends QueueStats {
   /** Set if the queue stores dead letters, and has no live message that would need a worker. */
   readonly isDeadLetterQueue?: boolean;
@@ -17,6 +20,7 @@ export interface QueueDiagnosis {
     | "retention"
     | "full"
     | "paused"
+    | "paused_groups"
     | "crashing"
     | "slot_held"
     | "no_worker"
@@ -94,8 +98,8 @@ export function sum<Key extends string>(
 }
 
 /** Counts the queue's messages in all states. */
-export function countMessages({ available, inFlight, delayed }: DiagnosedStats): number {
-  return available + inFlight + delayed;
+export function countMessages(stats: DiagnosedStats): number {
+  return stats.available + (stats.pausedBacklog?.available ?? 0) + stats.inFlight + stats.delayed;
 }
 
 /**

@@ -103,7 +103,8 @@ export class HealthChecks implements HealthApi {
       if (!isWanted(surveyed.queue)) return;
       const { held = 0, live = 0 } = tally ?? {};
       const isDeadLetterQueue = live === 0 && (held > 0 || isNamedAsStore(surveyed.queue));
-      const stats = { ledMs, isDeadLetterQueue, ...surveyed };
+      const available = Math.max(0, surveyed.available - (surveyed.pausedBacklog?.available ?? 0));
+      const stats = { ledMs, isDeadLetterQueue, ...surveyed, available };
       const isExamined = !needsWorkerList(stats);
       queues.push({ stats, countedMs, diagnoses: diagnoseQueue(stats), isExamined });
     });

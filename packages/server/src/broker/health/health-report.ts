@@ -127,17 +127,23 @@ function isNotable(stats: DiagnosedStats): boolean {
   );
 }
 
-/** Removes what a restricted key may not learn: the sizes of other queues, and the workers if `isDenied`. */
+/** Removes what a restricted key may not learn: the sizes of other queues, and if `isDenied` the workers and groups. */
 function restrict(judged: JudgedQueue, { sees }: QueueAccess, isDenied: boolean): JudgedQueue {
   const stats = withoutHiddenLetters(judged.stats, sees);
   if (!isDenied) return { ...judged, stats };
-  return { ...judged, stats, diagnoses: diagnoseQueue(stats), isExamined: !needsWorkerList(stats) };
+  const { pausedBacklog } = stats;
+  const shown = {
+    ...stats,
+    ...(pausedBacklog && { pausedBacklog: { ...pausedBacklog, groupIds: [] } }),
+  };
+  const isExamined = !needsWorkerList(stats);
+  return { ...judged, stats: shown, diagnoses: diagnoseQueue(shown), isExamined };
 }
 
 /** A queue without a diagnosis is healthy only if the rules had all their evidence. */
 function unknownReasonOf(judged: JudgedQueue, isDenied: boolean): UnknownReason | undefined {
   const { stats, diagnoses, isExamined } = judged;
-  if (diagnoses.length > 0) return undefined;
+  if (diagnoses.some(({ kind }) => kind !== "paused_groups")) return undefined;
   if (!isExamined) return isDenied ? "denied" : "unexamined";
   const { ledMs = LONG_MS, oldestMs, isDeadLetterQueue, isAuditQueue } = stats;
   const hasInheritedJobs = ledMs < LONG_MS && oldestMs > ledMs + AGE_PRECISION_MS;

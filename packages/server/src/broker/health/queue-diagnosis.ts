@@ -113,7 +113,16 @@ export function diagnoseQueue(
   list?: QueueWorkers,
   messages?: readonly PeekedMessage[],
 ): readonly QueueDiagnosis[] {
-  if (!mayNeedDiagnosis(stats)) return [];
+  const found = mayNeedDiagnosis(stats) ? applyRules(stats, list, messages) : [];
+  const paused = describePausedGroups(stats);
+  return paused === undefined ? found : [...found, paused];
+}
+
+function applyRules(
+  stats: DiagnosedStats,
+  list: QueueWorkers | undefined,
+  messages: readonly PeekedMessage[] | undefined,
+): readonly QueueDiagnosis[] {
   const { work, workers = [] } = list ?? {};
   const live = workers.filter(isLiveWorker);
   const running = work?.running ?? stats.inFlight;
@@ -137,6 +146,19 @@ export function diagnoseQueue(
 function checkPause(evidence: Evidence): Verdict {
   const next = `kqueuey queue resume ${evidence.queue}`;
   return { kind: "paused", cause: "the queue is paused", facts: describeLoad(evidence), next };
+}
+
+function describePausedGroups({ queue, pausedBacklog }: DiagnosedStats): Verdict {
+  if (pausedBacklog === undefined || ownerOfManagedQueue(queue) !== undefined) return undefined;
+  const { available, groupIds, hasMore } = pausedBacklog;
+  const names = `${groupIds.join(", ")}${hasMore ? " and others" : ""}`;
+  return {
+    kind: "paused_groups",
+    cause: "jobs wait in paused message groups",
+    facts: `${formatCount(available)} waiting${groupIds.length === 0 ? "" : ` in ${names}`}`,
+    next: `if that is not intended, resume them: kqueuey group list ${queue}`,
+    isExpected: true,
+  };
 }
 
 function checkCrashes(evidence: Evidence): Verdict {

@@ -5,7 +5,7 @@
  */
 import type { GroupId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import type { QueueId } from "@kqueuey/queue";
+import type { PausedBacklog, QueueId } from "@kqueuey/queue";
 import type {
   Expired,
   InspectQuery,
@@ -218,6 +218,7 @@ function sumByQueue(all: readonly QueueStats[]): Map<string, QueueStats> {
       ...limit,
       ...recent,
       ...failed,
+      ...sumOfPaused(known.pausedBacklog, stats.pausedBacklog),
       queue,
       isPaused,
       deadLetterQueue,
@@ -225,6 +226,17 @@ function sumByQueue(all: readonly QueueStats[]): Map<string, QueueStats> {
     });
   }
   return sums;
+}
+
+function sumOfPaused(
+  one: PausedBacklog | undefined,
+  other: PausedBacklog | undefined,
+): Pick<QueueStats, "pausedBacklog"> {
+  const first = one ?? other;
+  if (one === undefined || other === undefined) return first ? { pausedBacklog: first } : {};
+  const groupIds = [...new Set([...one.groupIds, ...other.groupIds])].sort();
+  const hasMore = one.hasMore || other.hasMore;
+  return { pausedBacklog: { available: one.available + other.available, groupIds, hasMore } };
 }
 
 /** Returns, for each Raft group that holds messages of `queue`, the names of its queues with a running move task. */
@@ -381,10 +393,11 @@ function withoutHealthyDeliveries(stats: QueueStats): QueueStats {
 
 function optionalFieldsOf(
   activity: QueueActivity | undefined,
-): Pick<QueueStats, "limitedBy" | "failedMessages"> {
-  const { limit, failedMessages } = activity ?? {};
+): Pick<QueueStats, "limitedBy" | "failedMessages" | "pausedBacklog"> {
+  const { limit, failedMessages, pausedBacklog } = activity ?? {};
   return {
     ...(limit && { limitedBy: limit }),
+    ...(pausedBacklog && { pausedBacklog }),
     ...(failedMessages !== undefined && { failedMessages }),
   };
 }
