@@ -8,10 +8,12 @@ import { ATTRIBUTE_NAMES, checkAttributes } from "./admin/attributes.ts";
 import { DeadLetterCalls } from "./admin/dead-letter-calls.ts";
 import { checkTarget, isSelection } from "./admin/dead-letter-targets.ts";
 import { ensureQueue } from "./admin/ensure-queue.ts";
+import { pauseOrResumeGroup, setGroupLimit } from "./admin/group-controls.ts";
 import { Inspector } from "./admin/inspect.ts";
 import { exportMessages, lockExport, removeMessages } from "./admin/message-exports.ts";
 import { MOVE_TASKS, type MoveTasks } from "./admin/move-tasks.ts";
 import type {
+  GroupLimitChange,
   NewQueueAttributes,
   QueueAttributeChanges,
   WantedQueueAttributes,
@@ -344,6 +346,28 @@ class PooledClient implements ClusterClient {
   async resumeQueue(name: string, given: CallOptions = {}): Promise<{ changed: boolean }> {
     const options = checkOptions("resumeQueue", given, CALL_RULES);
     return { changed: await this.#admin.pauseQueue(checkQueueName(name), false, options) };
+  }
+
+  async pauseGroup(name: string, groupId: string, given: CallOptions = {}): Promise<void> {
+    const options = checkOptions("pauseGroup", given, CALL_RULES);
+    const target = { queue: checkQueueName(name), groupId };
+    await pauseOrResumeGroup(this.#admin, "pauseGroup", target, options);
+  }
+
+  async resumeGroup(name: string, groupId: string, given: CallOptions = {}): Promise<void> {
+    const options = checkOptions("resumeGroup", given, CALL_RULES);
+    const target = { queue: checkQueueName(name), groupId };
+    await pauseOrResumeGroup(this.#admin, "resumeGroup", target, options);
+  }
+
+  async setGroupLimit(
+    name: string,
+    groupId: string,
+    limit: GroupLimitChange | null,
+    given: CallOptions = {},
+  ): Promise<void> {
+    const options = checkOptions("setGroupLimit", given, CALL_RULES);
+    await setGroupLimit(this.#admin, { queue: checkQueueName(name), groupId }, limit, options);
   }
 
   peekMessages(from: string | DeadLetterSelection, options: PeekOptions = {}): Promise<PeekedPage> {

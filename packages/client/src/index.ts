@@ -29,6 +29,7 @@ export type {
   DeadLetterPolicy,
   Fairness,
   FifoAttributes,
+  GroupLimitChange,
   JobAttributeChanges,
   JobAttributes,
   Limit,

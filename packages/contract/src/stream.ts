@@ -118,6 +118,9 @@ export const METHOD = {
   getQueueHealth: 74,
   describeDeadLetters: 75,
   deleteDeadLetters: 76,
+  pauseGroup: 77,
+  resumeGroup: 78,
+  setGroupLimits: 79,
   cancelMessages: 80,
 } as const;
 

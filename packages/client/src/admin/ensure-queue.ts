@@ -17,6 +17,7 @@ import type { CreateQueueOptions, EnsuredQueue, EnsureQueueOptions } from "../ap
 import type { Timers } from "../api/transport.ts";
 import type { CallOptions } from "../api/types.ts";
 import type { Admin } from "./admin.ts";
+import { putGroupOverrides } from "./group-controls.ts";
 import { jobAttributesMessage } from "./job-attributes.ts";
 
 /** The collaborators of `ensureQueue`. `timeoutMs` limits all of its steps together. */
@@ -57,11 +58,34 @@ export async function ensureQueue(
     const changed = Object.keys(changes) as (keyof QueueAttributes)[];
     if (changed.length === 0) return { created, changed };
     const isDone = await ignoringError("QUEUE_NOT_FOUND", async () => {
-      await admin.setQueueAttributes(name, changes, step());
+      await applyChanges({ admin, step }, name, changes, wanted.groupOverrides);
       return true;
     });
     if (isDone === true) return { created, changed };
   }
+}
+
+/**
+ * The cluster merges the overrides that the program names, so that concurrent calls for other groups are not undone.
+ * They come first, because new partitions and a new `groupLimit` must find them in place. A cluster below feature level
+ * 11 cannot merge, and gets the whole list that `changes` has.
+ */
+async function applyChanges(
+  { admin, step }: { readonly admin: Admin; readonly step: () => CallOptions },
+  name: string,
+  changes: QueueAttributeChanges,
+  named: WantedQueueAttributes["groupOverrides"],
+): Promise<void> {
+  const { groupOverrides, ...others } = changes;
+  const isMerged =
+    groupOverrides &&
+    named &&
+    (await ignoringError("UNSUPPORTED", async () => {
+      await putGroupOverrides(admin, name, named, step());
+      return true;
+    }));
+  const rest = isMerged === true ? others : changes;
+  if (Object.keys(rest).length > 0) await admin.setQueueAttributes(name, rest, step());
 }
 
 /** Returns the result of `call`, or undefined if it fails with `code`. */

@@ -2,6 +2,7 @@
 
 import type { AccessKey, KQueueyError } from "@kqueuey/contract";
 import type {
+  GroupLimitChange,
   NewQueueAttributes,
   QueueAttributeChanges,
   WantedQueueAttributes,
@@ -203,6 +204,23 @@ export interface ClusterClient extends AsyncDisposable {
    * paused.
    */
   resumeQueue(name: string, options?: CallOptions): Promise<{ readonly changed: boolean }>;
+  /**
+   * Pauses one message group, which need not have messages yet. Once the call resolves, no delivery of the group starts.
+   * Running jobs finish, and sends succeed. Rejects with `LIMIT_REACHED` if 1,000 other groups are paused.
+   */
+  pauseGroup(name: string, groupId: string, options?: CallOptions): Promise<void>;
+  /** Ends the pause of a message group. */
+  resumeGroup(name: string, groupId: string, options?: CallOptions): Promise<void>;
+  /**
+   * Changes the parts of one group's limit that `limit` names, whatever other calls do to other groups or parts. With
+   * `null`, the queue's `groupLimit` applies to the group again. At most 1,000 groups can have their own limit.
+   */
+  setGroupLimit(
+    name: string,
+    groupId: string,
+    limit: GroupLimitChange | null,
+    options?: CallOptions,
+  ): Promise<void>;
   /** Returns messages of a queue, or selected dead letters, without leasing them or using their attempts. */
   peekMessages(from: string | DeadLetterSelection, options?: PeekOptions): Promise<PeekedPage>;
   /** Explains why a message is not being delivered right now. */

@@ -24,6 +24,11 @@ export function guardJobCalls(
       sizeOf: (entries) => entries.reduce((sum, entry) => sum + completionBytes(entry), 0),
       leasesOf: effectiveLeases,
     }),
+    setGroupLimits: guarded(
+      "setGroupLimits",
+      (...args: Parameters<JobApi["setGroupLimits"]>) => broker.setGroupLimits(...args),
+      { sizeOf: ({ groups }) => Buffer.byteLength(Object.keys(groups).join("")) },
+    ),
     importMessages: guarded(
       "importMessages",
       (...args: Parameters<JobApi["importMessages"]>) => broker.importMessages(...args),

@@ -30,6 +30,7 @@ import type { MessageOperation } from "./operations.ts";
 import { groupsForNewQueue } from "./partitions/new-queue-groups.ts";
 import { Publisher, type PublisherDeps } from "./publish/publisher.ts";
 import { nodeTopicSource } from "./publish/topic-source.ts";
+import { GroupControls } from "./queues/group-controls.ts";
 import { QueueAdmin } from "./queues/queue-admin.ts";
 import { QueueOperations } from "./queues/queue-operations.ts";
 import { QueuePauses } from "./queues/queue-pauses.ts";
@@ -72,6 +73,7 @@ export function createEngineBroker(engine: NodeEngine, deps: EngineBrokerDeps): 
     ...operationsOf(new MessageExports(calls, settings)),
     ...operationsOf(new MessageImports(calls, deps)),
     ...operationsOf(new MoveTasks(calls)),
+    ...operationsOf(new GroupControls(calls, () => groupsForNewQueue(engine, host))),
     ...operationsOf(new MessageGroups(calls)),
     ...operationsOf(inspector),
     ...operationsOf(new HealthChecks(calls, inspector)),

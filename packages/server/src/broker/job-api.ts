@@ -5,6 +5,7 @@ import type { CallContext } from "./call-context.ts";
 import type { CancelApi } from "./cancel-api.ts";
 import type { DeadLetterSelection } from "./dead-letter-api.ts";
 import type { ExportApi } from "./export-api.ts";
+import type { GroupApi } from "./group-api.ts";
 import type { NewMessage } from "./new-message.ts";
 
 /** Names a message by its id, or the waiting message of a slot. */
@@ -180,7 +181,7 @@ export interface SchedulePage {
 }
 
 /** The broker's job control calls. */
-export interface JobApi extends CancelApi, ExportApi {
+export interface JobApi extends CancelApi, ExportApi, GroupApi {
   /** Removes a waiting message, or a dead letter that is in `queue` or came from it. */
   cancelMessage(
     context: CallContext,

@@ -101,6 +101,18 @@ export const OPERATIONS: Readonly<Record<keyof Broker, Operation>> = {
     actions: ["SetQueueAttributes"],
     metric: "pause_queue",
   },
+  pauseGroup: {
+    on: "queue",
+    needs: "manage",
+    actions: ["SetQueueAttributes"],
+    metric: "set_queue",
+  },
+  setGroupLimits: {
+    on: "queue",
+    needs: "manage",
+    actions: ["SetQueueAttributes"],
+    metric: "set_queue",
+  },
 
   startMoveTask: {
     on: "queue",

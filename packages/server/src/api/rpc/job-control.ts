@@ -97,6 +97,12 @@ export const JOB_HANDLERS: Handlers<JobMethod> = {
     const target = { messageId, ...(sequence > 0n && { sequence: Number(sequence) }), ...selected };
     return { outcome: await broker.retryMessage(context, queue, target) };
   },
+  pauseGroup: setGroupPaused(true),
+  resumeGroup: setGroupPaused(false),
+  async setGroupLimits(broker, caller, { queue, groups, requestId }) {
+    await broker.setGroupLimits(contextFor(caller, queue, requestId), queue, { groups });
+    return {};
+  },
   async exportMessages(broker, caller, { queue, after, limit }) {
     const { batchEntries } = RELAXED_LIMITS;
     const query = { after, limit: limit === 0 ? batchEntries.max : limit };
@@ -200,6 +206,13 @@ export const JOB_HANDLERS: Handlers<JobMethod> = {
     return broker.runSchedule(contextFor(caller, queue, requestId), queue, name);
   },
 };
+
+function setGroupPaused(isPaused: boolean): Handler<"pauseGroup" | "resumeGroup"> {
+  return async (broker, caller, { queue, groupId, requestId }) => {
+    await broker.pauseGroup(contextFor(caller, queue, requestId), queue, { groupId, isPaused });
+    return {};
+  };
+}
 
 function setPaused(isPaused: boolean): Handler<"pauseSchedule" | "resumeSchedule"> {
   return async (broker, caller, { queue, name, requestId }) => {

@@ -22,6 +22,9 @@ const SELECTORS: { readonly [Name in keyof Broker]?: (input: Input<Name>) => Aud
   setQueueAttributes: queueChanges,
   replaceText: ({ name, to }) => ({ [name]: to }),
   pauseQueue: (paused) => ({ paused }),
+  pauseGroup: ({ groupId, isPaused }) => ({ groupId, paused: isPaused }),
+  setGroupLimits: ({ groups }) =>
+    Object.fromEntries(Object.entries(groups).map(([id, change]) => [`groups.${id}`, change])),
   startMoveTask: ({ source, selection, destination, messagesPerSecond }) => ({
     source: source ?? selection?.source,
     destination,
