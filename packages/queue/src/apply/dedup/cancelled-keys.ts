@@ -33,6 +33,10 @@ export function recordCancellation(core: Core, { page, position }: Located): voi
     recordMark(core, queue, markHashOf("cancelled", message), { sequence: stored });
     return;
   }
+  // Marks count towards the size limit of the records, at which the queue refuses the sends of every message group.
+  const hasNoRecord =
+    queue.fifo.deduplications.firstAt >= (page.storedSecond(position) + 1) * 1_000;
+  if (hasNoRecord && core.rules.omitsUnneededMarks) return;
   const record = new ByteWriter(16);
   record.u48(stored);
   queue.fifo.deduplications.record(fifoMarkOf(message), core.now, record.view());

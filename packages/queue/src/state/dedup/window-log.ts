@@ -92,6 +92,12 @@ export class WindowLog implements KeyOwner {
     return this.#index.bytes;
   }
 
+  /** The cluster time of the oldest stored record, even if it has expired, or infinity if there is none. */
+  get firstAt(): number {
+    const records = this.#chunks[0]?.records.view();
+    return records ? new ByteReader(records, KEY_BYTES).u48() : Number.POSITIVE_INFINITY;
+  }
+
   /** The cluster time of the newest record, or negative infinity if there is none. */
   get lastAt(): number {
     return this.#chunks.at(-1)?.lastAt ?? Number.NEGATIVE_INFINITY;
