@@ -195,6 +195,7 @@ clearReports                    32     12e13a04  11             1           []  
 completeBatch                   89     1108b68c  11             3           [69]          3
 startMove, plan                 72     6622b936  12             1           []            3
 changeMessage, destination      30     9647b0fb  12             1           []            5
+cancelMatching                  69     e60494d1  12             1000        []            3
 syncQueue, retention origin     105    9f7de80a  12             1           []            3
 `;
 
@@ -269,6 +270,7 @@ holdGroups        52             done                yes
 reportChildren    126            done                yes
 clearReports      127            done                yes
 completeBatch     128            settled             yes
+cancelMatching    133            scanned             yes
 `;
 
 const KINDS = new Set(Object.values(COMMAND_FORMS).map((command) => validated(command).kind));

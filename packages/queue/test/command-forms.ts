@@ -474,6 +474,18 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
     },
   }),
   "changeMessage, destination": encodeJobCommand({ action: "retry", destination: 2, ...change }),
+  cancelMatching: encodeJobCommand({
+    op: "cancelMatching",
+    queue,
+    id: "a",
+    action: "cancel-running",
+    from: 2,
+    end: 9,
+    filter: [
+      { kind: "group", key: new Uint8Array(16).fill(7) },
+      { kind: "source", sources: [{ kind: "queue", id: 2 }] },
+    ],
+  }),
   "syncQueue, retention origin": syncQueue(queue, 1, {
     extra: new Map([["kqueuey.retention", "inherited"]]),
   }),

@@ -9,6 +9,7 @@ import {
   BLOCK_PLACES,
   type ChildReport,
   EntryBuilder,
+  encodeCancelMatching,
   encodeChangeMessage,
   encodeChangeSchedule,
   encodeComplete,
@@ -30,6 +31,7 @@ import {
   queueId,
   type Removal,
   type ResultView,
+  type ScanStep,
   type ScheduleDefinition,
   sequence,
 } from "../src/index.ts";
@@ -69,6 +71,7 @@ export type JobCommand = {
       readonly messages?: readonly TestFollowUp[];
     }
   | ({ readonly op: "changeMessage" } & MessageChange)
+  | ({ readonly op: "cancelMatching" } & ScanStep)
   | { readonly op: "removeMessages"; readonly removal: Removal }
   | ({
       readonly op: "putSchedule";
@@ -170,6 +173,9 @@ export function encodeJobCommand(command: JobCommand): Uint8Array {
     }
     case "changeMessage":
       encodeChangeMessage(writer, { ...command, ...to });
+      break;
+    case "cancelMatching":
+      encodeCancelMatching(writer, { ...command, ...to });
       break;
     case "removeMessages":
       encodeRemoveMessages(writer, { ...to, messages: [command.removal] });

@@ -179,6 +179,7 @@ clearReports                    10       admitted         direct
 completeBatch                   10       wrong-state      direct
 startMove, plan                 11       admitted         direct
 changeMessage, destination      11       admitted         direct
+cancelMatching                  11       admitted         direct
 syncQueue, retention origin     11       admitted         direct
 `;
 

@@ -152,3 +152,41 @@ test("a key with rights only on a managed queue can redrive it by its name", asy
     tasks: [{ status: "completed", moved: "1", left: [{ reason: "not_allowed", count: "1" }] }],
   });
 });
+
+test("cancelling a group needs the right receive on the queue and on its store, and is audited", async () => {
+  const { node, bench, withRights } = await open();
+  await bench.send("own", [message("dead", { groupId: "acme" })]);
+  await bench.failAll("own");
+  await bench.send("own", [message("live", { groupId: "acme" })]);
+  const request = { queue: "own", groupId: "acme", deadLetters: true };
+  for (const rights of [["send:own*"], ["inspect:own*"], ["receive:own", "watch:own-failed"]])
+    expect(await (await withRights(...rights))("CancelMessages", request)).toMatchObject(DENIED);
+  expect(await bench.stored("own")).toEqual(["live"]);
+  const call = await withRights("receive:own*");
+  const { cursor = "" } = await call("CancelMessages", request);
+  const withoutStore = await withRights("receive:own");
+  expect(await withoutStore("CancelMessages", { ...request, cursor })).toMatchObject(DENIED);
+  expect(await call("CancelMessages", { ...request, cursor })).toMatchObject({ cancelled: 1 });
+  expect(await bench.stored("own-failed")).toEqual(["mine", "theirs"]);
+  const audited = /"cancelMessages".*"own".*"groupId":"acme","deadLetters":true.*"done"/;
+  expect(node.lines.filter((line) => audited.test(line))).toHaveLength(2);
+});
+
+test("a subscription's store needs a right only if it has letters of the queue", async () => {
+  const { bench, withRights } = await open();
+  await bench.create("foreign");
+  await bench.createTopic("t");
+  for (const queue of ["own", "own-late"])
+    await bench.subscribe("t", queue, { deadLetterQueue: "foreign" });
+  await bench.publish("t", [message("m", { groupId: "acme" })]);
+  bench.awaitTransfers();
+  await bench.create("own-late");
+  const call = await withRights("receive:own*");
+  const request = { groupId: "acme", deadLetters: true };
+  const { cursor = "" } = await call("CancelMessages", { ...request, queue: "own" });
+  expect(await call("CancelMessages", { ...request, queue: "own", cursor })).toMatchObject({
+    cursor: "",
+  });
+  expect(await call("CancelMessages", { ...request, queue: "own-late" })).toMatchObject(DENIED);
+  expect((await bench.describe("foreign")).available).toBe(1);
+});
