@@ -6,6 +6,7 @@ import {
   ATTEMPT_LISTS_MAX,
   ATTEMPTS_MAX,
   BUCKETS_MAX,
+  DEBT_MS_MAX,
   DEDUPLICATION_BYTES_MAX,
   FAILURE_BYTES_MAX,
   FIFO_GROUPS_MAX,
@@ -78,7 +79,18 @@ export const JOB_LIMITS_TABLE: string = table(
       "Rate limit",
       `${count(JOB.rateCount.max)} deliveries per period of up to ${duration(JOB.ratePerMs.max)}, and ${count(JOB.ratePerSecond.max)} per second`,
     ],
-    ["Burst", `${count(JOB.rateBurst.max)}, which must refill within a year`],
+    [
+      "Rate limit in costs",
+      `${count(JOB.costRateCount.max)} per period, and ${count(JOB.costRatePerSecond.max)} per second`,
+    ],
+    [
+      "Burst",
+      `${count(JOB.rateBurst.max)} deliveries or ${count(JOB.costRateCount.max)} in costs, which must refill within a year`,
+    ],
+    [
+      "Cost of a message",
+      `${count(JOB.cost.max)}, which delays the next delivery by at most ${duration(DEBT_MS_MAX)}`,
+    ],
     ["Concurrency limit", count(JOB.inFlight.max)],
     ["Group overrides per queue", count(JOB.groupOverrides.max)],
     ["Hold of a message group", duration(JOB.holdGroupMs.max)],

@@ -13,7 +13,10 @@ const EXPECTED: Readonly<Record<string, readonly Example[]>> = {
     // workers-guide.campaign.test.ts also runs this program on a queue that has a dead letter.
     ["dead letters", []],
   ],
-  "rate-limits.md": [["limits", ["delivered order 2", "delivered order 1"]]],
+  "rate-limits.md": [
+    ["limits", ["delivered order 2", "delivered order 1"]],
+    ["token budgets", ["summarised a book", "summarised a note"]],
+  ],
   "schedules.md": [["schedules", ["nightly report: sales"]]],
   "jobs.md": [
     ["cancellation", ["rescheduled", "cancelled", "gone"]],

@@ -15,6 +15,16 @@ test.each([
   expect(formatRateText({ count, perMs })).toBe(text);
 });
 
+test("a rate can state its unit, and a rate in costs has higher limits", () => {
+  const value = { count: 150_000_000, perMs: 60_000, unit: "cost" };
+  expect(formatRateText(value)).toBe("150000000cost/m");
+  for (const text of ["150000000cost/m", "150000000 cost / min"])
+    expect(parseRateText(text)).toEqual({ ok: true, value });
+  expect(parseRateText("10deliveries/s")).toMatchObject({ value: { unit: "deliveries" } });
+  for (const text of ["150000000deliveries/m", "100000001cost/s", "10tokens/s"])
+    expect(parseRateText(text).ok).toBe(false);
+});
+
 test.each(["10", "0/s", "0.5/s", "10/", "/s", "10/0", "10/0s", "10/5", "10/week", "-1/s", ""])(
   "%j is not a rate",
   (text) => {

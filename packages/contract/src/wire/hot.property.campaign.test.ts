@@ -133,6 +133,7 @@ describe("send", () => {
       uniqueSlot: maybe(name),
       maxDelayMs: maybe(u32),
       keepResultMs: maybe(positive),
+      cost: maybe(u32),
       children: maybe(u32),
       allowFailures: maybe(fc.constant(true)),
       parent: maybe(fc.record({ queue: text, id: text, index: maybe(u32) }).map(present)),

@@ -67,6 +67,7 @@ describe.each<[string, (action: string, input: Input) => Promise<SqsReply>]>([
       slot: "s",
       maxDelaySeconds: "0",
       keepResultSeconds: "86400",
+      cost: "12000",
     };
     const reply = await send("x", options);
     expect(sent.mock.calls[0]?.[2][0]?.job).toEqual({
@@ -75,6 +76,7 @@ describe.each<[string, (action: string, input: Input) => Promise<SqsReply>]>([
       slot: "s",
       maxDelayMs: 0,
       keepResultMs: 86_400_000,
+      cost: 12_000,
     });
     const [received] = await receive(sqs, "q", { MessageAttributeNames: ["All"] });
     expect(received?.["MessageAttributes"]).toEqual(jobOptions(options));
@@ -91,6 +93,9 @@ describe.each<[string, (action: string, input: Input) => Promise<SqsReply>]>([
     { ttlSeconds: "1.5" },
     { ttlSeconds: "4294968" },
     { keepResultSeconds: "86401" },
+    { cost: "0" },
+    { cost: "1.5" },
+    { cost: "1000001" },
     { slot: "two\nlines" },
     { slot: "s".repeat(129) },
     { maxDelaySeconds: "5" },
@@ -217,6 +222,16 @@ describe.each<[string, (action: string, input: Input) => Promise<SqsReply>]>([
     expect(await bodies()).toEqual(["a", "d"]);
   });
 
+  test("a rate in costs charges the cost of a message", async () => {
+    const Attributes = {
+      "KQueuey.Limit": '{"rate":{"count":1,"perMs":1000,"burst":9,"unit":"cost"}}',
+    };
+    await call("SetQueueAttributes", { QueueUrl: "q", Attributes });
+    expect(await attributes(sqs, "q", "KQueuey.Limit")).toEqual(Attributes);
+    for (const cost of ["3", "12000", "2"]) await send(cost, { cost });
+    expect(await bodies()).toEqual(["3", "12000"]);
+  });
+
   test("queue attributes are returned by name with their defaults, and an empty string turns them off", async () => {
     const Attributes = {
       "KQueuey.RetryPolicy": '{"initialMs": 500}',
@@ -251,6 +266,7 @@ describe.each<[string, (action: string, input: Input) => Promise<SqsReply>]>([
 
 test.each([
   ["KQueuey.Limit", "five", "InvalidAttributeValue"],
+  ["KQueuey.Limit", '{"rate": {"count": 5, "unit": "tokens"}}', "InvalidAttributeValue"],
   ["KQueuey.Limit", '{"inflight": 5}', "InvalidAttributeValue"],
   ["KQueuey.Limit", '{"inFlight": 1000001}', "InvalidAttributeValue"],
   ["KQueuey.GroupOverrides", "[]", "InvalidAttributeValue"],
