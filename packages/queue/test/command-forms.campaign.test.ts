@@ -197,6 +197,8 @@ startMove, plan                 72     6622b936  12             1           []  
 changeMessage, destination      30     9647b0fb  12             1           []            5
 cancelMatching                  69     e60494d1  12             1000        []            3
 syncQueue, retention origin     105    9f7de80a  12             1           []            3
+holdGroupsInOrder               44     4deebd8e  12             1           []            3
+syncQueue, resumes              109    9872b6bf  12             1           []            5
 `;
 
 /** The retry record of each kind of command, except for a receive, whose retry depends on its leases. */
@@ -271,6 +273,7 @@ reportChildren    126            done                yes
 clearReports      127            done                yes
 completeBatch     128            settled             yes
 cancelMatching    133            scanned             yes
+holdGroupsInOrder  131           done                yes
 `;
 
 const KINDS = new Set(Object.values(COMMAND_FORMS).map((command) => validated(command).kind));

@@ -489,6 +489,18 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
   "syncQueue, retention origin": syncQueue(queue, 1, {
     extra: new Map([["kqueuey.retention", "inherited"]]),
   }),
+  holdGroupsInOrder: encoded((writer) =>
+    encodeHoldGroups(writer, {
+      queueId: queueId(queue),
+      holds: [{ groupKey: keyOf("a"), ms: 250, order: { seen: 5, needed: 4 } }],
+    }),
+  ),
+  "syncQueue, resumes": syncQueue(1, 5, {
+    attributes: {
+      ...DEFAULT_ATTRIBUTES,
+      jobs: { resumes: { forgottenUpTo: 3, recent: [{ key: keyOf("a"), version: 5 }] } },
+    },
+  }),
 };
 
 /** Returns the cells of a table whose columns are separated by two or more spaces, without its heading. */

@@ -82,6 +82,7 @@ it("the limits equal those of every released version", () => {
     RATE_PERIOD_MS_MAX: 31 * DAY,
     GROUP_OVERRIDES_MAX: 1_000,
     PAUSED_GROUPS_MAX: 1_000,
+    RECENT_RESUMES_MAX: 1_000,
     GROUP_HOLD_MS_MAX: DAY,
     BUCKETS_MAX: 4_000_000,
     OLDEST_EVERY: 10,

@@ -6,6 +6,7 @@
  * - A partition is sealed only when the newer generations have its holds, and they get no message before that.
  * - From then on, this node's list of partitions may be too old, so each release asks group 0 for the list.
  * - A new leader copies all holds again, because its predecessor may not have reached every partition.
+ * - A partition rejects holds that it cannot place among the resumes of their groups. They are then read again.
  */
 import {
   ByteWriter,
@@ -47,6 +48,10 @@ export interface HoldCopierDeps extends Pick<LeaderContext, "call" | "defer"> {
 
 /** The holds that wait for one step: the lookup of their source's partitions, or the delivery to one partition. */
 interface Backlog {
+  /** The partition that has the holds. */
+  readonly source: QueueId;
+  /** The partition that needs the holds. For a lookup, it is the source. */
+  readonly target: QueueId;
   /** The Raft group that the step calls. */
   readonly group: GroupId;
   /** At most one hold for each message group. */
@@ -54,6 +59,12 @@ interface Backlog {
   /** The cluster time at which the next call may begin. It is infinite during a call. */
   dueAtMs: number;
 }
+
+/**
+ * Each pair of a source and a target has its own backlog. If sources shared one, a hold that waits for the target to
+ * apply a resume would delay the others, and two partitions could then delay each other's seals for ever.
+ */
+type Backlogs = Map<string, Backlog>;
 
 /** A reply that waits until no backlog has its holds. */
 interface DeferredReply {
@@ -66,10 +77,8 @@ interface DeferredReply {
 /** The copier of one period of leadership. */
 export class HoldCopier implements LeaderTask {
   readonly #deps: HoldCopierDeps;
-  /** By the partition that has the holds. */
-  readonly #lookups = new Map<QueueId, Backlog>();
-  /** By the partition that needs the holds. */
-  readonly #deliveries = new Map<QueueId, Backlog>();
+  readonly #lookups: Backlogs = new Map();
+  readonly #deliveries: Backlogs = new Map();
   /** The partitions that are about to be sealed, with the holds that they had when that became known. */
   readonly #sealing = new Map<QueueId, readonly GroupHold[]>();
   #replies: DeferredReply[] = [];
@@ -129,8 +138,8 @@ export class HoldCopier implements LeaderTask {
       0
     )
       return;
-    for (const [source, backlog] of this.#due(this.#lookups)) this.#lookUp(source, backlog);
-    for (const [target, backlog] of this.#due(this.#deliveries)) this.#deliver(target, backlog);
+    for (const backlog of this.#due(this.#lookups)) this.#lookUp(backlog);
+    for (const backlog of this.#due(this.#deliveries)) this.#deliver(backlog);
     for (const reply of this.#replies.splice(0)) {
       if (this.#nowMs < reply.untilMs && this.#isCopying(reply.holds)) this.#replies.push(reply);
       else reply.send();
@@ -155,7 +164,7 @@ export class HoldCopier implements LeaderTask {
     if (holds.length === 0) return holds;
     const local = this.#deps.localPartitions(parent ?? source) ?? [];
     if (isReplaced || !local.some(({ queueId }) => queueId === source))
-      add(this.#lookups, { queueId: source, group: METADATA_GROUP }, holds);
+      add(this.#lookups, source, { queueId: source, group: METADATA_GROUP }, holds);
     else this.#address(source, local, holds);
     // The leader may have no other reason to run again.
     this.#deps.defer(() => this.#advance());
@@ -165,28 +174,29 @@ export class HoldCopier implements LeaderTask {
   #address(source: QueueId, partitions: readonly Partition[], holds: readonly GroupHold[]): void {
     for (const partition of partitions) {
       if (partition.queueId !== source && partition.stage !== "finished")
-        add(this.#deliveries, partition, holds);
+        add(this.#deliveries, source, partition, holds);
     }
   }
 
   #isCopying(holds: readonly GroupHold[]): boolean {
     return [...this.#lookups.values(), ...this.#deliveries.values()].some((backlog) =>
-      holds.some(({ group }) => backlog.holds.has(group)),
+      holds.some(({ source, group }) => source === backlog.source && backlog.holds.has(group)),
     );
   }
 
   /** Yields the backlogs whose next call may begin, after dropping the holds that have ended. */
-  *#due(backlogs: Map<QueueId, Backlog>): Iterable<readonly [QueueId, Backlog]> {
-    for (const [queueId, backlog] of backlogs) {
+  *#due(backlogs: Backlogs): Iterable<Backlog> {
+    for (const [pair, backlog] of backlogs) {
       if (backlog.dueAtMs > this.#nowMs) continue;
       for (const { group, untilMs } of backlog.holds.values())
         if (untilMs <= this.#nowMs) backlog.holds.delete(group);
-      if (backlog.holds.size === 0) backlogs.delete(queueId);
-      else yield [queueId, backlog];
+      if (backlog.holds.size === 0) backlogs.delete(pair);
+      else yield backlog;
     }
   }
 
-  #lookUp(source: QueueId, backlog: Backlog): void {
+  #lookUp(backlog: Backlog): void {
+    const { source } = backlog;
     const holds = [...backlog.holds.values()];
     const queueId = this.#deps.machine().partitions.parentOf(source) ?? source;
     this.#call(backlog, { kind: "locate", queueId }, holds, (reply) => {
@@ -195,19 +205,31 @@ export class HoldCopier implements LeaderTask {
     });
   }
 
-  #deliver(queueId: QueueId, backlog: Backlog): void {
+  #deliver(backlog: Backlog): void {
     const holds = [...backlog.holds.values()].slice(0, COMMAND_OPERATIONS_MAX);
-    const left = holds.map(({ groupKey, untilMs }) => ({
+    const left = holds.map(({ groupKey, untilMs, order }) => ({
       groupKey,
+      order,
       ms: Math.ceil(untilMs - this.#nowMs),
     }));
     const writer = new ByteWriter();
-    encodeHoldGroups(writer, { queueId, holds: left });
-    // A partition that does not exist has drained, or gets the holds when its predecessors are sealed.
-    const isDone = (reply: EngineReply): boolean =>
-      isRejected(reply, "queue-not-found") ||
-      (reply.kind === "outcome" && reply.outcome.kind === "done");
-    this.#call(backlog, { kind: "command", command: writer.take() }, holds, isDone);
+    encodeHoldGroups(writer, { queueId: backlog.target, holds: left });
+    this.#call(backlog, { kind: "command", command: writer.take() }, holds, (reply) => {
+      if (isRejected(reply, "wrong-state")) this.#readAgain(backlog, holds);
+      // A partition that does not exist has drained, or gets the holds when its predecessors are sealed.
+      return (
+        isRejected(reply, "queue-not-found") ||
+        (reply.kind === "outcome" && reply.outcome.kind === "done")
+      );
+    });
+  }
+
+  /** Replaces holds with those that their groups have in the source now, if any. */
+  #readAgain(backlog: Backlog, holds: readonly GroupHold[]): void {
+    const groups = holds.map(({ group }) => group);
+    for (const group of groups) backlog.holds.delete(group);
+    for (const hold of this.#deps.machine().partitions.sharedHolds(backlog.source, groups))
+      backlog.holds.set(hold.group, hold);
   }
 
   /** Makes the call of a backlog. If `handle` returns true, the holds leave it, unless they were added again. */
@@ -228,18 +250,28 @@ export class HoldCopier implements LeaderTask {
 }
 
 function add(
-  backlogs: Map<QueueId, Backlog>,
-  { queueId, group }: Pick<Partition, "queueId" | "group">,
+  backlogs: Backlogs,
+  source: QueueId,
+  { queueId: target, group }: Pick<Partition, "queueId" | "group">,
   holds: readonly GroupHold[],
 ): void {
-  const backlog = backlogs.get(queueId) ?? {
+  const pair = `${source}/${target}`;
+  const backlog = backlogs.get(pair) ?? {
+    source,
+    target,
     group,
     holds: new Map<string, GroupHold>(),
     dueAtMs: 0,
   };
-  backlogs.set(queueId, backlog);
+  backlogs.set(pair, backlog);
   for (const hold of holds) {
-    if (hold.untilMs >= (backlog.holds.get(hold.group)?.untilMs ?? 0))
-      backlog.holds.set(hold.group, hold);
+    const known = backlog.holds.get(hold.group);
+    if (known === undefined || !isOlder(hold, known)) backlog.holds.set(hold.group, hold);
   }
+}
+
+/** Compares two readings of one partition's hold. It can only grow, unless a resume comes between them. */
+function isOlder(hold: GroupHold, other: GroupHold): boolean {
+  const bySeen = hold.order.seen - other.order.seen;
+  return bySeen === 0 ? hold.untilMs < other.untilMs : bySeen < 0;
 }

@@ -18,6 +18,7 @@ import { isTopicName } from "../../format/queues/topic-names.ts";
 import type { CatalogueRecord } from "../../state/catalogue/catalogue.ts";
 import type { Core } from "../../state/core.ts";
 import { type Call, finish, hashQueueCommand, reject } from "../call.ts";
+import { recordResumes } from "../limits/resumes.ts";
 import { readCreation, readUpdate } from "../queues/queues.ts";
 import { confirmPartition } from "./generations.ts";
 import { addsConflictingLimit } from "./limit-conflicts.ts";
@@ -115,7 +116,8 @@ function update(core: Core, call: Call, record: CatalogueRecord, remote: RemoteQ
 /** A command that changes nothing raises the version too, so that its reply waits for every partition. */
 function updateGroups(core: Core, call: Call, record: CatalogueRecord, remote: RemoteQueue): void {
   const changes = readChangeGroups(call.reader());
-  const attributes = changeGroups(remote.definition.attributes, changes);
+  const merged = changeGroups(remote.definition.attributes, changes);
+  const attributes = merged && recordResumes(merged, changes, remote);
   if (attributes === undefined) {
     reject(core, call, "limit-reached");
     return;

@@ -119,6 +119,7 @@ const APPLY: Readonly<Record<CommandKind, Apply>> = {
   claimKey: applyClaimKey,
   limitMemory: applyLimitMemory,
   holdGroups: applyHoldGroups,
+  holdGroupsInOrder: applyHoldGroups,
   putSchedule: applyPutSchedule,
   changeSchedule: applyChangeSchedule,
   fireSchedule: applyFireSchedule,

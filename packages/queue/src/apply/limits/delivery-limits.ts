@@ -7,7 +7,7 @@ import { BUCKETS_MAX } from "../../format/limits.ts";
 import type { Limit } from "../../format/queues/job-attributes.ts";
 import type { Core } from "../../state/core.ts";
 import { GroupBucket } from "../../state/limits/group-bucket.ts";
-import { nextTokenAt, takeTokens, tokensIn } from "../../state/limits/rate-bucket.ts";
+import { clearDebt, nextTokenAt, takeTokens, tokensIn } from "../../state/limits/rate-bucket.ts";
 import type { GroupTable } from "../../state/order/group-table.ts";
 import { jobsOf, type QueueState } from "../../state/queue.ts";
 import type { QueueJobs } from "../../state/queue-jobs.ts";
@@ -184,22 +184,40 @@ export function chargeGroup(core: Core, queue: QueueState, group: number, cost: 
   jobs.bucketTimers.set(bucket, bucket.idleAt);
 }
 
-/** Suspends the leases of a message group until `time`. A longer hold stays in force. */
-export function holdGroup(core: Core, queue: QueueState, group: number, time: number): void {
-  holdKey(core, queue, groupsOf(queue).keyOf(group).slice(), time);
+/** Suspends the leases of a message group until `time`. A longer hold stays. Returns false if the hold is dropped. */
+export function holdGroup(core: Core, queue: QueueState, group: number, time: number): boolean {
+  return holdKey(core, queue, groupsOf(queue).keyOf(group).slice(), time);
 }
 
 /** Like `holdGroup`, for a message group that may have no messages in the queue. */
-export function holdKey(core: Core, queue: QueueState, key: Key, time: number): void {
+export function holdKey(core: Core, queue: QueueState, key: Key, time: number): boolean {
   const jobs = jobsOf(core, queue);
   const bucket = openBucket(core, queue, keyText(key));
-  if (bucket === undefined) return;
+  if (bucket === undefined) return false;
   bucket.heldUntil = Math.max(bucket.heldUntil, time);
   jobs.bucketTimers.set(bucket, bucket.idleAt);
   // The timer of a parked group must be the one that a replica would derive from a checkpoint.
   const group = queue.groups?.find(key) ?? 0;
   const wakeup = group === 0 ? undefined : jobs.wakeupOf.get(group);
   if (wakeup !== undefined) jobs.wakeups.set(wakeup, Math.max(wakeup.dueAt, time));
+  return true;
+}
+
+/** Ends the hold and the debt of the message group with this `keyText`. It does not bring back a parked group. */
+export function liftHoldAndDebt(core: Core, queue: QueueState, key: string): void {
+  const { jobs } = queue;
+  const bucket = jobs?.buckets.get(key);
+  if (jobs === undefined || bucket === undefined) return;
+  jobs.buckets.touch(bucket);
+  bucket.heldUntil = 0;
+  if (bucket.takenAt > core.now) {
+    clearDebt(bucket, core.now);
+    // The record must not outlive its effect by the length of the debt, because it keeps a sealed partition alive.
+    const rate = limitOfKey(queue, key)?.rate;
+    if (rate === undefined) bucket.fullAtUs = 0;
+    else takeTokens(bucket, rate, core.now, 0);
+  }
+  jobs.bucketTimers.set(bucket, bucket.idleAt);
 }
 
 /** Returns a group's bucket, ready to be changed. Returns undefined if the queue has too many. */

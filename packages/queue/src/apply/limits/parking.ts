@@ -161,16 +161,20 @@ function parkPausedGroups(core: Core, queue: QueueState): void {
   }
 }
 
+/** Reviews the group with this 16-byte key if it is parked. It needs the replicated parking of feature level 6. */
+export function reviewIfParked(core: Core, queue: QueueState, key: Uint8Array): void {
+  const { groups } = queue;
+  readKey(key, 0, overrideKey);
+  const group = groups?.find(overrideKey) ?? 0;
+  if (group > 0 && groups?.parkedUntil(group) !== 0) review(core, queue, group);
+}
+
 function reviewChangedGroups(core: Core, queue: QueueState, before: JobAttributes): void {
   const { groups } = queue;
   if (groups === undefined || groups.parkedCount === 0) return;
   const { groupLimit, groupOverrides = [] } = queue.attributes.jobs ?? {};
   const named = [before.groupOverrides ?? [], groupOverrides, before.pausedGroups ?? []];
-  for (const { key } of named.flat()) {
-    readKey(key, 0, overrideKey);
-    const group = groups.find(overrideKey);
-    if (group > 0 && groups.parkedUntil(group) > 0) review(core, queue, group);
-  }
+  for (const { key } of named.flat()) reviewIfParked(core, queue, key);
   if (isSameLimit(before.groupLimit, groupLimit)) return;
   queue.reviewFrom = 1;
   reviewDueGroups(core, queue);

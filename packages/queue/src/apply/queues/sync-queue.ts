@@ -11,6 +11,7 @@ import type { Core } from "../../state/core.ts";
 import type { QueueState } from "../../state/queue.ts";
 import { type Call, finish, hashQueueCommand, reject } from "../call.ts";
 import { raiseLevelFor } from "../levels/raise-level.ts";
+import { applyNewResumes } from "../limits/resumes.ts";
 import { addNewQueue, deleteQueue, discardQueue, purgeMessages, setAttributes } from "./queues.ts";
 
 type Wanted = NonNullable<SyncQueueCommand["queue"]>;
@@ -83,8 +84,10 @@ function update(core: Core, queue: QueueState, version: number, wanted: Wanted):
   core.touch(queue);
   if (purges > (queue.synced?.purges ?? purges)) purgeMessages(core, queue);
   // The definition is complete, so a job attribute that it lacks has been turned off.
+  const resumesBefore = queue.attributes.jobs?.resumes;
   const before = withJobs(queue.attributes, undefined);
   setAttributes(core, queue, changeAttributes(before, definition.attributes), definition.extra);
+  applyNewResumes(core, queue, resumesBefore);
   queue.tags = definition.tags;
   queue.createdAtMs = definition.createdAtMs;
   queue.modifiedAtMs = definition.modifiedAtMs;

@@ -96,6 +96,7 @@ export const COMMAND = {
   clearReports: 127,
   completeBatch: 128,
   changeGroups: 129,
+  holdGroupsInOrder: 131,
   cancelMatching: 133,
 } as const;
 

@@ -79,6 +79,7 @@ export const MESSAGE_ROWS: CommandRows<
   | "removeMessages"
   | "claimKey"
   | "holdGroups"
+  | "holdGroupsInOrder"
   | "limitMemory"
   | "storeExcerpts"
   | "storeTraces"
@@ -291,7 +292,14 @@ export const MESSAGE_ROWS: CommandRows<
   holdGroups: {
     version: 7,
     target: "queue",
-    walk: (reader) => readHoldGroups(reader).length,
+    walk: (reader) => readHoldGroups(reader, false).length,
+    bodies: "none",
+    replay: "done",
+  },
+  holdGroupsInOrder: {
+    version: 12,
+    target: "queue",
+    walk: (reader) => readHoldGroups(reader, true).length,
     bodies: "none",
     replay: "done",
   },

@@ -11,6 +11,7 @@ import {
   RATE_PERIOD_MS_MAX,
   RETRY_DELAY_MS_MAX,
 } from "../limits.ts";
+import { decodeResumes, encodeResumes, type GroupResumes } from "./group-resumes.ts";
 
 /** Exponential backoff between the attempts of a message. */
 export interface RetryPolicy {
@@ -69,6 +70,8 @@ export interface JobAttributes {
   readonly historyMs?: number;
   /** The message groups that get no leases. The API layer changes them only with `changeGroups`. */
   readonly pausedGroups?: readonly NamedGroup[];
+  /** Only a remote queue has this field, which group 0 maintains and users never see. */
+  readonly resumes?: GroupResumes;
 }
 
 /**
@@ -85,6 +88,7 @@ const FIELD_LEVELS: Readonly<Record<keyof JobAttributes, number>> = {
   strictPriority: 5,
   historyMs: 6,
   pausedGroups: 11,
+  resumes: 11,
 };
 const FIELDS = Object.keys(FIELD_LEVELS) as readonly (keyof JobAttributes)[];
 /** The level that introduced the mask itself. */
@@ -112,6 +116,7 @@ export function changeJobAttributes(
     ...(strictPriority === true && { strictPriority }),
     ...(historyMs > 0 && { historyMs }),
     ...(pausedGroups !== undefined && pausedGroups.length > 0 && { pausedGroups }),
+    ...(rest.resumes !== undefined && { resumes: rest.resumes }),
   };
   return Object.keys(changed).length === 0 ? undefined : changed;
 }
@@ -177,6 +182,7 @@ export function encodeJobAttributes(writer: ByteWriter, jobs: JobAttributes): vo
   if (jobs.historyMs !== undefined) writer.u32(jobs.historyMs);
   if (jobs.pausedGroups !== undefined) writer.u16(jobs.pausedGroups.length);
   for (const paused of jobs.pausedGroups ?? []) encodeNamedGroup(writer, paused);
+  if (jobs.resumes !== undefined) encodeResumes(writer, jobs.resumes);
 }
 
 /** Appends the id and the key of a message group. */
@@ -209,6 +215,7 @@ export function decodeJobAttributes(reader: ByteReader): JobAttributes {
     ...(has("strictPriority") && { strictPriority: decodeFlag(reader) }),
     ...(has("historyMs") && { historyMs: reader.u32() }),
     ...(has("pausedGroups") && { pausedGroups: decodePausedGroups(reader) }),
+    ...(has("resumes") && { resumes: decodeResumes(reader) }),
   };
 }
 

@@ -36,6 +36,7 @@ const BYTES = {
   text: 100,
   groupOverride: 500,
   pausedGroup: 450,
+  resume: 250,
 } as const;
 /** Settings may always grow to this size, so that an operator can add a policy or a filter on a full node. */
 const SMALL_SETTINGS_BYTES = 3_072;
@@ -116,7 +117,8 @@ function settingsBytes({ attributes, extra, tags }: Creation): number {
   const overrides = attributes.jobs?.groupOverrides?.length ?? 0;
   const pauses = attributes.jobs?.pausedGroups?.length ?? 0;
   const groupBytes = overrides * BYTES.groupOverride + pauses * BYTES.pausedGroup;
-  return groupBytes + textsBytes(extra) + textsBytes(tags);
+  const resumeBytes = (attributes.jobs?.resumes?.recent.length ?? 0) * BYTES.resume;
+  return groupBytes + resumeBytes + textsBytes(extra) + textsBytes(tags);
 }
 
 function subscriptionBytes({ filter, extra }: SubscriptionSettings): number {

@@ -1,0 +1,62 @@
+/**
+ * Lifts the hold and clears the debt of a resumed message group. A queue in group 0 does that at once. For a remote
+ * queue, group 0 records the resume in the attributes, and each partition acts on it when they arrive.
+ */
+
+import type { RemoteQueue } from "../../format/catalogue/remote-queue.ts";
+import { KEY_WORDS, type Key, keyText, readKey } from "../../format/keys.ts";
+import type { GroupChange } from "../../format/limits/change-groups-command.ts";
+import { type QueueAttributes, withJobs } from "../../format/queues/attributes.ts";
+import { type GroupResumes, latestResume, withResume } from "../../format/queues/group-resumes.ts";
+import type { Core } from "../../state/core.ts";
+import type { QueueState } from "../../state/queue.ts";
+import { liftHoldAndDebt } from "./delivery-limits.ts";
+import { reviewIfParked } from "./parking.ts";
+
+const key: Key = new Uint32Array(KEY_WORDS);
+
+/**
+ * Returns the attributes of a remote queue's next version with the resumes among `changes` recorded in them. Returns
+ * undefined if too many resumes are unconfirmed.
+ */
+export function recordResumes(
+  attributes: QueueAttributes,
+  changes: readonly GroupChange[],
+  { version, confirmed }: Pick<RemoteQueue, "version" | "confirmed">,
+): QueueAttributes | undefined {
+  let resumes = attributes.jobs?.resumes;
+  for (const change of changes) {
+    if (change.action !== "resume") continue;
+    resumes = withResume(resumes, { key: change.key, version: version + 1 }, confirmed);
+    if (resumes === undefined) return undefined;
+  }
+  return resumes === undefined ? attributes : withJobs(attributes, { ...attributes.jobs, resumes });
+}
+
+/** Applies the resumes that a remote queue's attributes have gained since `before`. The caller must have touched it. */
+export function applyNewResumes(
+  core: Core,
+  queue: QueueState,
+  before: GroupResumes | undefined,
+): void {
+  const applied = latestResume(before);
+  for (const resume of queue.attributes.jobs?.resumes?.recent ?? [])
+    if (resume.version > applied) applyResume(core, queue, resume.key);
+}
+
+/** Applies the resume of the group with this 16-byte key to a queue that the caller has touched. */
+export function applyResume(core: Core, queue: QueueState, groupKey: Uint8Array): void {
+  readKey(groupKey, 0, key);
+  liftHoldAndDebt(core, queue, keyText(key));
+  reviewIfParked(core, queue, groupKey);
+}
+
+/** Returns the version of the recent resume of each group that has one, by the group's `keyText`. */
+export function resumeVersions({ attributes }: QueueState): ReadonlyMap<string, number> {
+  const versions = new Map<string, number>();
+  for (const resume of attributes.jobs?.resumes?.recent ?? []) {
+    readKey(resume.key, 0, key);
+    versions.set(keyText(key), resume.version);
+  }
+  return versions;
+}
