@@ -157,7 +157,8 @@ function waitingSinceBeside(
 /** Yields the first message of each FIFO group, or the first ready messages of each group of a standard queue. */
 function* firstMessagesOf({ pages, groups, fair, fifo }: QueueState): Iterable<number> {
   const levels = PRIORITIES.flatMap((priority) => fair?.level(priority) ?? []);
-  for (const level of levels) yield level.first(0);
+  // The messages without a group are in the pages' own order, unless they have a priority.
+  for (const level of levels) if (level !== fair?.level("normal")) yield level.first(0);
   for (const isRedelivered of fifo === undefined ? [true, false] : []) {
     const page = pages.firstReady(isRedelivered);
     if (page !== undefined) yield referenceTo(page, page.nextReady(0, isRedelivered));
