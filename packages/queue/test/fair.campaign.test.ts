@@ -1,14 +1,16 @@
-/** Tests fair queues: the order of delivery, the cost of a receive, and the cleanup of groups. */
+/** Tests fair queues: the order of noisy groups, the cost of a receive, and the cleanup of groups. */
 import { describe, expect, it, vi } from "vitest";
+import { LEVEL_MAX } from "../src/format/limits.ts";
 import { queueId, readEntryHeader } from "../src/index.ts";
 import { PagePool } from "../src/state/pages/page-pool.ts";
 import type { TestCommand, TestLease } from "./commands.ts";
-import { Driver, encodeEntry, resumed } from "./driver.ts";
+import { type Driver, driverAtLevel, encodeEntry, resumed } from "./driver.ts";
 
 const THIRTY = { fairness: { inFlightMin: 30, inFlightPercent: 10 } };
 
-function emptyQueue(attributes = {}): Driver {
-  const driver = new Driver();
+/** Level 10 is the last one that serves noisy groups last. */
+function emptyQueue(attributes = {}, level = 10): Driver {
+  const driver = driverAtLevel(level);
   driver.run([{ op: "create", queue: 1, attributes }], 1_000);
   return driver;
 }
@@ -129,7 +131,7 @@ describe("fair queues", () => {
   });
 
   it("a queue serves 100,000 groups efficiently and frees them when it is purged", () => {
-    const driver = emptyQueue();
+    const driver = emptyQueue({}, LEVEL_MAX);
     const groups = 100_000;
     for (let from = 0; from < groups; from += 1_000) {
       const messages = run(from, 1_000).map((i) => ({ size: 0, group: `${i}` }));

@@ -1,6 +1,8 @@
 /** Tests that the message groups of a standard queue take turns. */
 import { describe, expect, it } from "vitest";
+import { LEVEL_MAX } from "../src/format/limits.ts";
 import { type QueueAttributeChanges, queueId } from "../src/index.ts";
+import type { TestLease } from "./commands.ts";
 import { type Driver, driverAtLevel, resumed } from "./driver.ts";
 
 const NEVER_NOISY = { fairness: { inFlightMin: 1, inFlightPercent: 100 } };
@@ -10,7 +12,7 @@ class Tenants {
   driver: Driver;
   readonly #groups = [""];
 
-  constructor(attributes: QueueAttributeChanges = {}, level = 10) {
+  constructor(attributes: QueueAttributeChanges = {}, level: number = LEVEL_MAX) {
     this.driver = driverAtLevel(level);
     this.driver.run([{ op: "create", queue: 1, attributes }], 1_000);
   }
@@ -27,6 +29,18 @@ class Tenants {
   /** Returns the groups of the messages, which stay in flight. */
   lease(limit: number): string {
     return this.#receive(limit).groups;
+  }
+
+  /** Returns the leases of the next messages, which stay in flight. */
+  take(limit: number, visibilityMs: number): TestLease[] {
+    return this.#receive(limit, visibilityMs).leases;
+  }
+
+  /** Returns how many deliveries precede the next one of a group. */
+  waitOf(group: string): number {
+    let count = 0;
+    while (count < 1_000 && this.work(1) !== group) count += 1;
+    return count;
   }
 
   /** Receives and acknowledges `count` messages in batches, and returns their groups. */
@@ -46,8 +60,8 @@ class Tenants {
     return (page?.messages ?? []).map(({ sequence }) => this.#groups[sequence]).join("");
   }
 
-  #receive(limit: number) {
-    const [grant] = this.driver.run([{ op: "receive", queue: 1, limit }]);
+  #receive(limit: number, visibilityMs = 600_000) {
+    const [grant] = this.driver.run([{ op: "receive", queue: 1, limit, visibilityMs }]);
     const sequences = grant?.["sequences"] as number[];
     const tokens = grant?.["tokens"] as number[];
     expect(this.driver.machine.checkInvariants()).toBeUndefined();
@@ -61,10 +75,10 @@ class Tenants {
 const BACKLOGS = "a".repeat(20) + "b".repeat(20) + "c".repeat(20);
 
 describe("the turns of message groups", () => {
-  it.each([1, 4, 20])(
-    "groups alternate in receives of %d, and every tenth delivery takes the oldest",
-    (batch) => {
-      const tenants = new Tenants().send(BACKLOGS);
+  it.each([10, 11].flatMap((level) => [1, 4, 20].map((batch) => [level, batch])))(
+    "at level %d, groups alternate in receives of %d, and every tenth delivery takes the oldest",
+    (level, batch) => {
+      const tenants = new Tenants({}, level).send(BACKLOGS);
       expect(tenants.peek(20)).toBe("abcabcabcaabcabcabca");
       expect(tenants.work(20, batch)).toBe("abcabcabcaabcabcabca");
     },
@@ -131,6 +145,7 @@ describe("the turns of message groups", () => {
   it.each([
     [9, 30],
     [10, 5],
+    [11, 5],
   ])("at level %d, a group is noisy from %d messages in flight by default", (level, count) => {
     const tenants = new Tenants({}, level).send("a".repeat(40));
     const noisyAfter = (limit: number): number | undefined => {
@@ -138,5 +153,100 @@ describe("the turns of message groups", () => {
       return tenants.driver.machine.describe(queueId(1))?.noisyGroups;
     };
     expect([noisyAfter(count - 1), noisyAfter(1)]).toEqual([0, 1]);
+  });
+});
+
+describe("the waits of busy groups", () => {
+  /** Group a has idle leases, and then gets new messages, which are older than a backlog of group b. */
+  function withIdleLeases(
+    count: number,
+    level?: number,
+  ): { tenants: Tenants; leases: TestLease[] } {
+    const tenants = new Tenants({}, level).send("a".repeat(count));
+    const leases = tenants.take(count, 5_000);
+    return { tenants: tenants.send("aaa").send("b".repeat(450)), leases };
+  }
+
+  it.each([
+    [1, 2],
+    [6, 12],
+    [30, 60],
+    [300, 400],
+  ])("a group with %d leases lets %d deliveries pass, including the tenth ones", (leases, wait) => {
+    const { tenants } = withIdleLeases(leases);
+    expect(tenants.peek(wait + 1).indexOf("a")).toBe(wait);
+    expect(tenants.waitOf("a")).toBe(wait);
+  });
+
+  it("at level 10, such a group waits for the whole backlog until the level is raised", () => {
+    const { tenants } = withIdleLeases(6, 10);
+    expect(tenants.work(50)).not.toContain("a");
+    tenants.driver.run([{ op: "raise", level: 11 }]);
+    expect(tenants.work(1)).toBe("a");
+  });
+
+  it("a waiting group is served if no other group has a message", () => {
+    const tenants = new Tenants().send("a".repeat(30));
+    expect(tenants.lease(10) + tenants.lease(10) + tenants.lease(10)).toHaveLength(30);
+  });
+
+  it("a job that ends at once cuts its group's wait to nothing", () => {
+    const { tenants } = withIdleLeases(30);
+    expect([tenants.waitOf("a"), tenants.waitOf("a"), tenants.waitOf("a")]).toEqual([60, 1, 1]);
+  });
+
+  it("a renewal cuts the wait to the age of its lease", () => {
+    const { tenants, leases } = withIdleLeases(30);
+    const [sequence = 0, token = 0] = leases[24] ?? [];
+    tenants.driver.run([{ op: "extend", queue: 1, leases: [[sequence, token, 5_000]] }]);
+    expect(tenants.waitOf("a")).toBe(5);
+  });
+
+  it("an expiry cuts the wait to twice the remaining leases", () => {
+    const tenants = new Tenants().send("a".repeat(32));
+    tenants.take(30, 5_000);
+    tenants.take(2, 600_000);
+    tenants.send("b".repeat(100)).work(20);
+    expect(tenants.send("a").peek(80).indexOf("a")).toBeGreaterThan(60);
+    tenants.driver.run([], 7_000);
+    expect(tenants.waitOf("a")).toBe(4);
+  });
+
+  it("groups with at most a tenth of the leases do not wait", () => {
+    const tenants = new Tenants().send("abcdefghij".repeat(20));
+    tenants.lease(200);
+    expect(tenants.send(`a${"x".repeat(50)}`).waitOf("a")).toBe(0);
+  });
+
+  it("the leases of a receive do not make its groups wait during that receive", () => {
+    expect(new Tenants().send("aaaa-----").lease(8)).toBe("-a-a-a-a");
+  });
+
+  it("the idle leases of ungrouped messages do not hold back the other ungrouped messages", () => {
+    const tenants = new Tenants().send("-".repeat(30));
+    tenants.lease(30);
+    expect(tenants.send("----bbbb").work(8)).toBe("-b-b-b-b");
+  });
+
+  it("a machine that is loaded from a checkpoint keeps a turn that is in the future", () => {
+    const { tenants } = withIdleLeases(30);
+    tenants.work(15);
+    const hash = tenants.driver.machine.stateHash();
+    tenants.driver = resumed(tenants.driver);
+    expect(tenants.driver.machine.stateHash()).toBe(hash);
+    expect(tenants.waitOf("a")).toBe(45);
+  });
+
+  it("a checkpoint that is taken while a queue has no groups changes no later delivery", () => {
+    const [kept, loaded] = [false, true].map((isLoaded) => {
+      const tenants = new Tenants().send("aaaa--------");
+      const leases = [...tenants.take(4, 5_000), ...tenants.take(4, 5_000)];
+      const grouped = leases.filter(([sequence]) => sequence <= 4);
+      tenants.driver.run([{ op: "tombstone", queue: 1, leases: grouped }]);
+      if (isLoaded) tenants.driver = resumed(tenants.driver);
+      tenants.driver.run([{ op: "tombstone", queue: 1, leases }]);
+      return [tenants.send("bbbb").work(8), tenants.driver.machine.stateHash()];
+    });
+    expect(loaded).toEqual(kept);
   });
 });

@@ -18,6 +18,16 @@ function withBacklog(plan: Plan): Plan {
   return withGroups(withRates(load, { abandon: 1_500, release: 1_500 }));
 }
 
+/** Stays at feature level 10, which serves noisy groups last, until the fault phase has ended. */
+function withNoisyGroups(plan: Plan): Plan {
+  return { ...withBacklog(plan), upgrade: { atMs: plan.faultyMs, pauseMs: 200 } };
+}
+
+/** Builds a backlog in which a few groups have many idle leases. */
+function withIdleLeases(plan: Plan): Plan {
+  return withGroups(withRates(withBacklog(plan), { abandon: 4_000 }), { groups: 3 });
+}
+
 /** Builds a backlog in which no group is noisy, so that only the turns decide. */
 function withTurns(plan: Plan): Plan {
   const fairness = { inFlightMin: 1, inFlightPercent: 100 };
@@ -44,7 +54,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["quiet-first"],
-    plan: withBacklog,
+    plan: withNoisyGroups,
     seedsMax: 5,
   },
   {
@@ -54,22 +64,22 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
       {
         file: "queue/src/apply/receives/receive-fair.ts",
         find: `  if (!fair.hasPriorities) return firstAllowed(core, order, "normal");`,
-        replace: `  const noisy = noisyTenants(core, queue);
+        replace: `  const noisy = tenantsServedLast(core, queue);
   fair.exclude(noisy);
   if (!fair.hasPriorities) return firstAllowed(core, { ...order, noisy }, "normal");`,
       },
     ],
     caughtBy: ["quiet-first"],
-    plan: withBacklog,
+    plan: withNoisyGroups,
     seedsMax: 5,
   },
   {
     name: "served-group-keeps-its-turn",
-    promise: "a message group waits for at most one turn of each other group",
+    promise: "no group is served twice while another one's turn has come",
     patches: [
       {
         file: "queue/src/apply/receives/receive-fair.ts",
-        find: "else fair.setTurn(page.group(position), queue.nextToken);",
+        find: "else fair.setTurn(group, turn);",
         replace: "",
       },
     ],
@@ -79,11 +89,11 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "ungrouped-messages-keep-their-turn",
-    promise: "a message group waits for at most one turn of each other group",
+    promise: "no group is served twice while another one's turn has come",
     patches: [
       {
         file: "queue/src/apply/receives/receive-fair.ts",
-        find: "queue.ungroupedTurn = queue.nextToken;",
+        find: "queue.ungroupedTurn = turn;",
         replace: "queue.ungroupedTurn = 0;",
       },
     ],
@@ -97,7 +107,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/order/fair.ts",
-        find: "tenants.setTicket(tenant, queue.nextToken);",
+        find: "tenants.setTicket(tenant, queue.nextToken + waitOnArrival(core, queue, queue.fair, tenant));",
         replace: "tenants.setTicket(tenant, 0);",
       },
     ],
@@ -117,6 +127,90 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["quiet-first"],
     plan: withTurns,
+    seedsMax: 5,
+  },
+  {
+    name: "busy-group-waits-too-long",
+    promise: "a message group lets at most two deliveries pass for each of its leases",
+    patches: [
+      {
+        file: "queue/src/apply/order/turn-waits.ts",
+        find: "WAIT_PER_LEASE * leases);",
+        replace: "WAIT_PER_LEASE * leases * leases);",
+      },
+    ],
+    caughtBy: ["group-turns"],
+    plan: withIdleLeases,
+    seedsMax: 5,
+  },
+  {
+    name: "noisy-groups-still-served-last",
+    promise: "a message group lets at most two deliveries pass for each of its leases",
+    patches: [
+      {
+        file: "queue/src/apply/order/fair.ts",
+        find: "core.rules.turnsCountLeases ? [] : noisyTenants(core, queue);",
+        replace: "noisyTenants(core, queue);",
+      },
+    ],
+    caughtBy: ["group-turns"],
+    plan: withIdleLeases,
+    seedsMax: 5,
+  },
+  {
+    name: "busy-group-does-not-wait",
+    promise: "a busy message group lets other deliveries pass",
+    patches: [
+      {
+        file: "queue/src/apply/receives/receive-fair.ts",
+        find: "queue.nextToken + (waits.get(group) ?? 0);",
+        replace: "queue.nextToken;",
+      },
+    ],
+    caughtBy: ["quiet-first"],
+    plan: withIdleLeases,
+    seedsMax: 5,
+  },
+  {
+    name: "wait-outlasts-the-leases",
+    promise: "the end of a lease cuts its group's wait to twice the remaining leases",
+    patches: [
+      {
+        file: "queue/src/apply/order/turn-waits.ts",
+        find: "Math.min(age, waitFor(fair.inFlight(tenant)));",
+        replace: "age;",
+      },
+    ],
+    caughtBy: ["quiet-first"],
+    plan: withIdleLeases,
+    seedsMax: 5,
+  },
+  {
+    name: "young-lease-does-not-cut-the-wait",
+    promise: "the end of a lease cuts its group's wait to the lease's age",
+    patches: [
+      {
+        file: "queue/src/apply/order/turn-waits.ts",
+        find: "Math.min(age, waitFor(fair.inFlight(tenant)));",
+        replace: "waitFor(fair.inFlight(tenant));",
+      },
+    ],
+    caughtBy: ["quiet-first"],
+    plan: withIdleLeases,
+    seedsMax: 5,
+  },
+  {
+    name: "tenth-delivery-serves-a-waiting-group",
+    promise: "age does not help a group that is waiting for its turn",
+    patches: [
+      {
+        file: "queue/src/apply/receives/receive-fair.ts",
+        find: "if (turnOf(queue, fair, group) <= queue.nextToken) return first;",
+        replace: "if (group >= 0) return first;",
+      },
+    ],
+    caughtBy: ["quiet-first"],
+    plan: withIdleLeases,
     seedsMax: 5,
   },
   {
@@ -168,9 +262,9 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/messages/state-transitions.ts",
-        find: "if (isOfTenant(page, position)) queue.fair?.changeInFlight(page.group(position), -1);",
+        find: "if (isOfTenant(page, position)) tenantNotLeased(page, position);",
         replace: `if (isOfTenant(page, position) && page.visibleAt(position) > core.now) {
-        queue.fair?.changeInFlight(page.group(position), -1);
+        tenantNotLeased(page, position);
       }`,
       },
     ],

@@ -1,11 +1,15 @@
 /**
- * Checks that the message groups of a standard queue take turns: while a quiet group waits, no other group is served
- * twice, apart from every tenth delivery. The checker reads the groups from the responses, and does not predict which
- * comes next, so it also tests the rule that the reference model shares with the state machine.
+ * Checks that the message groups of a standard queue take turns. A group lets at most two deliveries pass for each of its
+ * leases, and then no other group is served twice before it, apart from every tenth delivery. Below feature level 11 it
+ * lets none pass, but the promise excludes noisy groups.
+ *
+ * The checker reads the groups from the responses, and does not predict which comes next, so it also tests the rule that
+ * the reference model shares with the state machine.
  */
 import type { Auditor } from "../auditor/auditor.ts";
 import type { Choice } from "../auditor/fair-rules.ts";
 import type { Grant, Message, Queue } from "../auditor/model.ts";
+import { UNGROUPED_WAIT_MAX, waitFor } from "../auditor/turn-waits.ts";
 import type { MessageId } from "../history/event.ts";
 import type { Checker, RunEnd, Violation } from "./checker.ts";
 import { ViolationList } from "./violation-list.ts";
@@ -13,8 +17,10 @@ import { ViolationList } from "./violation-list.ts";
 /** A group that has had a ready message, and has been neither served nor noisy, since the wait began. */
 interface Wait {
   readonly message: Message;
-  /** The group's turn when the wait began. If it changes, the group had no ready message between two receives. */
-  readonly turn: number | undefined;
+  /** The group's turn when the wait began. If it rises, the group had no ready message between two receives. */
+  readonly turn: number;
+  /** The fencing token from which the group lets no more deliveries pass. It falls as the group's leases end. */
+  dueToken: number;
   readonly servedMeanwhile: Set<string>;
 }
 
@@ -27,7 +33,8 @@ interface Waits {
 /** Checks how long a message group waits for its next delivery. */
 export class GroupTurns implements Checker {
   readonly name = "group-turns";
-  readonly promise = "a message group waits for at most one turn of each other group";
+  readonly promise =
+    "a message group waits for at most twice its leases, and one turn of each other group";
   readonly #violations = new ViolationList(this.name, this.promise);
   readonly #auditor: Auditor;
 
@@ -73,7 +80,8 @@ export class GroupTurns implements Checker {
     waits.nextToken = token + 1;
     waits.byGroup.delete(group);
     if (token % 10 === 0) return;
-    for (const { message, servedMeanwhile } of waits.byGroup.values()) {
+    for (const { message, dueToken, servedMeanwhile } of waits.byGroup.values()) {
+      if (token < dueToken) continue;
       if (servedMeanwhile.has(group))
         this.#violations.report(
           `the group of ${body} was served again while ${message.body} waited`,
@@ -89,12 +97,22 @@ function updateWaits({ byGroup, nextToken }: Waits, choice: Choice): void {
   // A receive that limits or priorities govern leaves no record, and a restore skips tokens.
   if (grants[0]?.token !== nextToken) byGroup.clear();
   for (const [group, { message, turn }] of byGroup) {
-    if (noisy.has(group) || turns?.get(group) !== turn || !ready.includes(message))
+    if (noisy.has(group) || (turns?.get(group) ?? 0) > turn || !ready.includes(message))
       byGroup.delete(group);
   }
   for (const message of ready) {
     const { group } = message;
-    if (!noisy.has(group) && !byGroup.has(group))
-      byGroup.set(group, { message, turn: turns?.get(group), servedMeanwhile: new Set() });
+    if (noisy.has(group)) continue;
+    const dueToken = (grants[0]?.token ?? 0) + longestWait(choice, group);
+    const turn = turns?.get(group) ?? 0;
+    const wait = byGroup.get(group) ?? { message, turn, dueToken, servedMeanwhile: new Set() };
+    wait.dueToken = Math.min(wait.dueToken, dueToken);
+    byGroup.set(group, wait);
   }
+}
+
+/** Returns how many deliveries a group may still let pass when a receive begins. */
+function longestWait({ leases }: Choice, group: string): number {
+  if (leases === undefined) return 0;
+  return group === "" ? UNGROUPED_WAIT_MAX : waitFor(leases.get(group));
 }

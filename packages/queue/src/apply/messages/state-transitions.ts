@@ -29,6 +29,7 @@ import {
   isInReadyHeap,
   isOfTenant,
   reserveHeapNode,
+  tenantNotLeased,
   tenantNotReady,
   tenantReady,
 } from "../order/fair.ts";
@@ -184,7 +185,7 @@ export function detach(core: Core, page: QueuePage, position: number): void {
     case STATE.leased:
       core.deadlines.remove(page, position);
       queue.inFlight -= 1;
-      if (isOfTenant(page, position)) queue.fair?.changeInFlight(page.group(position), -1);
+      if (isOfTenant(page, position)) tenantNotLeased(page, position);
       if (queue.fifo !== undefined && queue.inFlight === FIFO_IN_FLIGHT_MAX - 1) core.wake(queue);
       if (queue.jobs !== undefined) afterLeaseEnded(core, queue, page.group(position));
       break;

@@ -9,6 +9,7 @@ import {
   priorityOf,
   turnOf,
 } from "../../apply/order/fair.ts";
+import { UNGROUPED_WAIT_MAX, waitFor } from "../../apply/order/turn-waits.ts";
 import { FAIR_PERCENT } from "../../format/limits.ts";
 import { PRIORITIES } from "../../format/messages/message-options.ts";
 import type { Core } from "../../state/core.ts";
@@ -36,7 +37,10 @@ export function checkFair(core: Core, queue: QueueState, fair: FairState): strin
   }
   if (parkedReady !== fair.parkedReady) return "the count of the parked groups' messages is wrong";
   return (
-    checkFirst(fair, counted) ?? checkTurns(core, queue, fair) ?? checkNoisy(core, queue, fair)
+    checkFirst(fair, counted) ??
+    checkTurns(core, queue, fair) ??
+    checkNoisy(core, queue, fair) ??
+    checkLeases(fair)
   );
 }
 
@@ -99,7 +103,11 @@ function checkFirst(fair: FairState, counted: GroupTally): string | undefined {
 function checkTurns(core: Core, queue: QueueState, fair: FairState): string | undefined {
   const tenants = [...fair.tenants.all()];
   const turnMax = core.rules.rotatesGroups ? queue.nextToken : 0;
-  if ([0, ...tenants].some((tenant) => turnOf(queue, fair, tenant) > turnMax))
+  const waitMax = (tenant: number): number => {
+    if (!core.rules.turnsCountLeases) return 0;
+    return tenant === 0 ? UNGROUPED_WAIT_MAX : waitFor(fair.inFlight(tenant));
+  };
+  if ([0, ...tenants].some((tenant) => turnOf(queue, fair, tenant) > turnMax + waitMax(tenant)))
     return "a group has a turn that has not been assigned";
   for (const priority of PRIORITIES) {
     const level = fair.level(priority);
@@ -140,6 +148,12 @@ function checkNoisy(core: Core, queue: QueueState, fair: FairState): string | un
   return same
     ? undefined
     : `the noisy groups are ${numbers.join()}, but the heap reports ${found.join()}`;
+}
+
+function checkLeases(fair: FairState): string | undefined {
+  let leases = 0;
+  for (const tenant of fair.tenants.all()) leases += fair.inFlight(tenant);
+  return leases === fair.groupedInFlight ? undefined : "the count of the groups' leases is wrong";
 }
 
 function earlier(fair: FairState, a: number, b: number): number {

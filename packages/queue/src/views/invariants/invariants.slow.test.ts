@@ -349,6 +349,12 @@ describe("fair queue invariants", () => {
       ({ fair, idle }, core) => fair.tenants.setTicket(idle, queueOf(core, FAIR).nextToken),
     ],
     [
+      "the count of the groups' leases is wrong",
+      ({ fair }) => {
+        fair.groupedInFlight += 1;
+      },
+    ],
+    [
       "the noisy groups are 1, but the heap reports ",
       ({ fair, idle }, core) => {
         const queue = queueOf(core, FAIR);

@@ -1,0 +1,86 @@
+/**
+ * Decides how long a busy tenant waits for its next turn, from feature level 11. A *wait* is a number of deliveries, and
+ * is added to the tenant's turn. It only orders the tenants: a receive serves a waiting tenant if all the others wait
+ * longer.
+ *
+ * A lease that nobody works on looks like a slow job. The wait therefore grows with a tenant's leases, so that slow
+ * jobs cannot take every handler, but it is finite, so that the leases of failed jobs or of a dead worker cannot starve
+ * their tenant.
+ *
+ * Invariants: a tenant's turn is at most `WAIT_PER_LEASE` times its leases ahead of the queue's next fencing token, and
+ * the turn of the ungrouped messages is at most `UNGROUPED_WAIT_MAX` ahead. No ending of a lease changes that turn, so
+ * the leases of ungrouped messages cost nothing here, and it does not matter whether `queue.fair` exists.
+ */
+
+import type { Core } from "../../state/core.ts";
+import type { FairState } from "../../state/order/fair-state.ts";
+import type { QueuePage, QueueState } from "../../state/queue.ts";
+
+/** A message group is busy, and waits for its turn, if it has more than this percentage of the in-flight messages. */
+export const BUSY_PERCENT = 10;
+/** How many deliveries a busy message group lets pass for each message that it has in flight. */
+export const WAIT_PER_LEASE = 2;
+/** The maximum number of deliveries that a busy message group lets pass. */
+export const WAIT_MAX = 400;
+/** The maximum number of deliveries that the messages without a group let pass. */
+export const UNGROUPED_WAIT_MAX = 4;
+
+/** The waits by tenant, where 0 stands for the ungrouped messages. An absent tenant does not wait. */
+export type Waits = ReadonlyMap<number, number>;
+
+const NO_WAITS: Waits = new Map();
+
+/**
+ * Returns the waits that a receive adds to the turns of those whom it serves. They are fixed when it begins, because its
+ * own leases do not show that a tenant is slow.
+ */
+export function waitsOf(core: Core, queue: QueueState, fair: FairState): Waits {
+  if (!core.rules.turnsCountLeases || fair.groupedInFlight === 0) return NO_WAITS;
+  const waits = new Map<number, number>();
+  // Ungrouped messages have many unrelated senders, so a few failing ones must not hold back the rest. They wait only so
+  // that they do not crowd out tenants with a few leases, and no longer than any tenant that has a ready message.
+  let ungrouped = Math.min(UNGROUPED_WAIT_MAX, waitFor(queue.inFlight - fair.groupedInFlight));
+  for (const tenant of fair.busiest((leases) => isBusy(queue, leases))) {
+    if (fair.ready(tenant) === 0) continue;
+    const wait = waitFor(fair.inFlight(tenant));
+    waits.set(tenant, wait);
+    ungrouped = Math.min(ungrouped, wait);
+  }
+  return waits.size === fair.readyTenants ? waits.set(0, ungrouped) : waits;
+}
+
+/** Returns the wait of a tenant that gets a message while it has none ready. */
+export function waitOnArrival(
+  core: Core,
+  queue: QueueState,
+  fair: FairState,
+  tenant: number,
+): number {
+  const leases = fair.inFlight(tenant);
+  return core.rules.turnsCountLeases && isBusy(queue, leases) ? waitFor(leases) : 0;
+}
+
+/**
+ * Shortens the wait of a tenant whose lease is ending or being renewed, and no longer counts as in flight. Below feature
+ * level 11 this changes nothing, because no turn is in the future.
+ */
+export function shortenWait(fair: FairState, page: QueuePage, position: number): void {
+  const { nextToken } = page.queue;
+  const tenant = page.group(position);
+  const left = fair.tenants.ticket(tenant) - nextToken;
+  if (left <= 0) return;
+  // The age of a lease is counted in deliveries. A young one shows that the tenant has jobs which are not slow.
+  const age = nextToken - 1 - page.token(position);
+  const wait = Math.min(age, waitFor(fair.inFlight(tenant)));
+  if (wait < left) fair.setTurn(tenant, nextToken + wait);
+}
+
+/** Returns the wait of a busy tenant that has this many leases. */
+export function waitFor(leases: number): number {
+  return Math.min(WAIT_MAX, WAIT_PER_LEASE * leases);
+}
+
+/** Fewer than ten tenants are busy. Without this condition, a dead worker's leases would make all its tenants wait. */
+function isBusy(queue: QueueState, leases: number): boolean {
+  return leases * 100 > BUSY_PERCENT * queue.inFlight;
+}
