@@ -1,5 +1,5 @@
 /** What the source and the target share if they are KQueuey queues. */
-import type { ClusterClient, QueueDescription } from "@kqueuey/client";
+import type { ClusterClient, ListedGroup, QueueDescription } from "@kqueuey/client";
 import type { QueueTraits } from "./sides.ts";
 
 /** A queue as it was at the start of the move. */
@@ -14,6 +14,13 @@ export interface ClusterQueue {
   readonly traits: QueueTraits;
   /** The command line that resumes the queue. */
   readonly resumeCommand: string;
+}
+
+/** Lists the paused message groups. A queue without any needs no call, and so no right to inspect it. */
+export async function listPausedGroups(queue: ClusterQueue): Promise<readonly ListedGroup[]> {
+  if (queue.description.pausedGroups === undefined) return [];
+  const { groups } = await queue.client.listGroups(queue.name);
+  return groups.filter(({ isPaused }) => isPaused);
 }
 
 /** Describes a queue. `flags` select its cluster on a command line. */

@@ -5,7 +5,7 @@
  * reads that batch again, and the target recognises its keys.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { KQueueyError } from "@kqueuey/contract";
+import { formatNames, KQueueyError } from "@kqueuey/contract";
 import type { Step } from "../render/progress.ts";
 import { type MovedMessage, timeToLiveOf } from "./message.ts";
 import type { SideDeps, Source, Target } from "./sides.ts";
@@ -78,6 +78,7 @@ export class Mover {
   async #check(): Promise<number> {
     const conflict = whyIncompatible(this.#source, this.#target);
     if (conflict !== undefined) throw this.#refusal(conflict);
+    await this.#checkPausedGroups();
     await this.#source.prepare?.(this.#target);
     let done = 0;
     const pages = (await holdsEverything(this.#source, this.#target)) ? [] : this.#source.scan?.();
@@ -95,6 +96,24 @@ export class Mover {
     if (this.#deps.follows || messages - repeated <= room) return messages;
     throw this.#refusal(
       `the target has room for ${room} of ${messages} messages: raise its maximum length, or use --follow to wait for room`,
+    );
+  }
+
+  /** A pause belongs to its queue and not to the messages, so the target would deliver the jobs of a paused tenant. */
+  async #checkPausedGroups(): Promise<void> {
+    const paused = (await this.#source.pausedGroups?.()) ?? [];
+    const moved = paused.filter(({ messages }) => messages > 0 || this.#deps.follows);
+    if (moved.length === 0) return;
+    const kept = new Set((await this.#target.pausedGroups?.())?.map(({ groupId }) => groupId));
+    const lost = moved.map(({ groupId }) => groupId).filter((groupId) => !kept.has(groupId));
+    if (lost.length === 0) return;
+    const groups = `the message groups that are paused in the source (${formatNames(lost)})`;
+    if (this.#target.traits === undefined) {
+      this.#deps.notify(`the file does not record the pauses of ${groups}`);
+      return;
+    }
+    throw this.#refusal(
+      `the target would deliver the messages of ${groups}: run kqueuey group pause for each of them on the target, or pause the source queue and then resume them there`,
     );
   }
 

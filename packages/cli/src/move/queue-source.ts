@@ -5,9 +5,9 @@
  * stored never runs in the source too. The mover reads the queue in *passes* from its oldest to its newest message.
  * Once a pass has skipped a message of a FIFO group, it skips the rest of that group.
  */
-import type { ExportedMessage, ExportedPage } from "@kqueuey/client";
+import type { ExportedMessage, ExportedPage, ListedGroup } from "@kqueuey/client";
 import { KQueueyError } from "@kqueuey/contract";
-import type { ClusterQueue } from "./cluster-queue.ts";
+import { type ClusterQueue, listPausedGroups } from "./cluster-queue.ts";
 import { keyOf, type MovedMessage, timesOf } from "./message.ts";
 import { QueueLock } from "./queue-lock.ts";
 import {
@@ -67,6 +67,10 @@ export class QueueSource implements Source {
     this.#queue = queue;
     this.#deps = deps;
     this.#lock = new QueueLock({ client: queue.client, name: queue.name }, deps);
+  }
+
+  pausedGroups(): Promise<readonly ListedGroup[]> {
+    return listPausedGroups(this.#queue);
   }
 
   async *scan(): AsyncIterable<readonly MovedMessage[]> {

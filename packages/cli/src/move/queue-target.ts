@@ -3,9 +3,9 @@
  * message of a slot is the newer one. Any other batch is sent.
  */
 import { randomInt, randomUUID } from "node:crypto";
-import type { ImportedMessage, ImportResult } from "@kqueuey/client";
+import type { ImportedMessage, ImportResult, ListedGroup } from "@kqueuey/client";
 import { KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
-import type { ClusterQueue } from "./cluster-queue.ts";
+import { type ClusterQueue, listPausedGroups } from "./cluster-queue.ts";
 import { batchesOf, delayOf, type MovedMessage, timeToLiveOf } from "./message.ts";
 import type { QueueTraits, SideDeps, Target } from "./sides.ts";
 
@@ -35,6 +35,10 @@ export class QueueTarget implements Target {
       deps.notify(
         `the target ${queue.name} is paused. To deliver its messages, run: ${queue.resumeCommand}`,
       );
+  }
+
+  pausedGroups(): Promise<readonly ListedGroup[]> {
+    return listPausedGroups(this.#queue);
   }
 
   async room(): Promise<number> {

@@ -1,4 +1,5 @@
 /** The interfaces of the two sides of a move, which a KQueuey queue, an SQS queue and a file implement. */
+import type { ListedGroup } from "@kqueuey/client";
 import type { MovedMessage } from "./message.ts";
 
 /** The settings of a queue that decide which messages it holds. */
@@ -13,6 +14,8 @@ interface Side {
   readonly identity: string;
   /** Undefined for a file. */
   readonly traits: QueueTraits | undefined;
+  /** Lists the paused message groups of a KQueuey queue. */
+  pausedGroups?(): Promise<readonly ListedGroup[]>;
 }
 
 /** Selects the messages of one read. */

@@ -45,6 +45,18 @@ test("a message of unknown age stays in the source, and the report names it", as
   ]);
 });
 
+test("a move waits until the target has paused the groups that are paused in the source", async () => {
+  const cli = setUp();
+  const client = await cli.client("from", "to");
+  await client.queue("from").send({ body: "job", groupId: "acme" });
+  for (const group of ["acme", "empty"]) await client.pauseGroup("from", group);
+  expect((await cli.run("export")).out).toContain("the pauses of message groups of queue from (2)");
+  expect((await cli.run("move", "from", "to")).err).toContain("paused in the source (acme)");
+  await client.pauseGroup("to", "acme");
+  expect((await cli.run("move", "from", "to")).out).toBe("moved 1 message to to\n");
+  expect(await client.queue("to").receive({ waitMs: 0 })).toEqual([]);
+});
+
 test("a keyed dead letter returns to the queue that remembers its key", async () => {
   const { cli, client } = await withDeadLetters([{ body: "job", key: "k" }]);
   expect((await cli.run("move", "q.dead", "q")).out).toBe("moved 1 message to q\n");
