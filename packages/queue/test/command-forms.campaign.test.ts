@@ -197,6 +197,8 @@ startMove, plan                 72     6622b936  12             1           []  
 changeMessage, destination      30     9647b0fb  12             1           []            5
 cancelMatching                  69     e60494d1  12             1000        []            3
 syncQueue, retention origin     105    9f7de80a  12             1           []            3
+changeGroups                    135    7c8c734d  12             1           []            5
+syncQueue, paused groups        99     e8612b98  12             1           []            5
 holdGroupsInOrder               44     4deebd8e  12             1           []            3
 syncQueue, resumes              109    9872b6bf  12             1           []            5
 `;
@@ -273,6 +275,7 @@ reportChildren    126            done                yes
 clearReports      127            done                yes
 completeBatch     128            settled             yes
 cancelMatching    133            scanned             yes
+changeGroups      129            done                yes
 holdGroupsInOrder  131           done                yes
 `;
 

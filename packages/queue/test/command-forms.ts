@@ -12,6 +12,7 @@ import { encodeReportRoom, encodeShip } from "../src/format/transfers/transfer-c
 import {
   DEFAULT_ATTRIBUTES,
   DELIVERY,
+  encodeChangeGroups,
   encodeClearReports,
   encodeCompleteBatch,
   encodeHoldGroups,
@@ -81,6 +82,7 @@ const withJobs = { attributes: { ...DEFAULT_ATTRIBUTES, ...jobs } };
 const candidates = [groupId(1), groupId(2)];
 const owned = { keepResultMs: 9, owner: "o" };
 const longDelay = { delayMs: 2 ** 33, retainsFromDue: true } as const;
+const named = { group: "a", key: keyOf("a") };
 const unique = { slot: "s", isUnique: true } as const;
 const order = { source: 7, sequence: 8 };
 const fromOutbox = { slot: "s", outboxOrder: order };
@@ -488,6 +490,19 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
   }),
   "syncQueue, retention origin": syncQueue(queue, 1, {
     extra: new Map([["kqueuey.retention", "inherited"]]),
+  }),
+  changeGroups: encoded((writer) =>
+    encodeChangeGroups(writer, {
+      ...address,
+      changes: [
+        ...(["pause", "resume", "resetLimit"] as const).map((action) => ({ ...named, action })),
+        { ...named, action: "setLimit", inFlight: 2, rate: null },
+        { ...named, action: "setLimit", rate: { count: 3, perMs: 4, burst: 5 } },
+      ],
+    }),
+  ),
+  "syncQueue, paused groups": syncQueue(1, 5, {
+    attributes: { ...DEFAULT_ATTRIBUTES, jobs: { pausedGroups: [named] } },
   }),
   holdGroupsInOrder: encoded((writer) =>
     encodeHoldGroups(writer, {

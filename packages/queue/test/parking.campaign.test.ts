@@ -5,7 +5,7 @@ import { GROUP_STEPS_MAX } from "../src/format/limits.ts";
 import { type JobAttributes, type Limit, queueId } from "../src/index.ts";
 import { keyOf, type TestCommand } from "./commands.ts";
 import { type PlainOutcome, resumed } from "./driver.ts";
-import { atOnce, FIFO_QUEUE, type JobDriver, Level5Driver, perSecond } from "./job-driver.ts";
+import { atOnce, FIFO_QUEUE, JobDriver, Level5Driver, perSecond } from "./job-driver.ts";
 
 const ONE = queueId(1);
 const GROUPS = GROUP_STEPS_MAX + 100;
@@ -28,6 +28,16 @@ function step(driver: JobDriver, commands: TestCommand[], afterMs = 0): PlainOut
   expect(other.machine.stateHash()).toBe(driver.machine.stateHash());
   return outcomes.at(-1);
 }
+
+it("an expired lease is revived only if its group is not paused", () => {
+  const driver = new JobDriver({});
+  driver.job({ op: "sendJobs", queue: 1, messages: [{ group: "a" }, { group: "b" }, {}] });
+  const leases = driver.lease(3).map(([number, token]) => [number, token, 1_000] as const);
+  step(driver, [set({ pausedGroups: [{ group: "a", key: keyOf("a") }] })], 31_000);
+  step(driver, [{ op: "extend", queue: 1, leases, revives: true }]);
+  expect(driver.machine.jobs.pausedBacklog(ONE)?.groupIds).toEqual(["a"]);
+  expect(driver.depth().slice(0, 2)).toEqual([1, 2]);
+});
 
 describe.each(["standard", "FIFO"])("many limited groups in a %s queue", (type) => {
   let sent = 0;

@@ -39,7 +39,12 @@ function drawLimits(random: Prng): JobAttributes {
     limit: random.chance(1, 3) ? random.pick(LIMITS) : NO_LIMIT,
     groupLimit: random.pick(LIMITS),
     groupOverrides: random.chance(1, 2) ? [override] : [],
+    pausedGroups: named(["a", "b"].filter(() => random.chance(1, 3))),
   };
+}
+
+function named(groups: readonly string[]): NonNullable<JobAttributes["pausedGroups"]> {
+  return groups.map((group) => ({ group, key: keyOf(group) }));
 }
 
 function drawJob(random: Prng, isFifo: boolean): TestJob {
@@ -88,6 +93,11 @@ function compareWithReceives(seed: number, isFifo: boolean): void {
     expect(runnable(copy)).toEqual(counted);
     expect(counted.startable).toBe(startWorkers(copy));
     expect(runnable(copy).startable).toBe(0);
+    const paused = driver.machine.jobs.pausedBacklog(queueId(1))?.available ?? 0;
+    const [available = 0, inFlight = 0] = driver.depth();
+    const isWaiting = driver.machine.backlog(queueId(1)).waitingSince !== undefined;
+    if (counted.startable > 0) expect(isWaiting).toBe(true);
+    if (available - paused + inFlight === 0) expect(isWaiting).toBe(false);
     expect(counted.running > 0).toBe(driver.depth()[1] !== 0);
   }
 }
@@ -114,6 +124,15 @@ describe.each([
       fc.property(fc.noShrink(fc.nat()), (seed) => compareWithReceives(seed, isFifo)),
       { numRuns: runs(15) },
     );
+  });
+
+  it("paused groups are not startable, even if there are more than a view examines", () => {
+    const paused = Array.from({ length: EXAMINED_GROUPS_MAX + 50 }, (_, at) => `g${at}`);
+    const driver = withGroups(paused.length + 1, {}, isFifo);
+    driver.run([{ op: "set", queue: 1, attributes: { jobs: { pausedGroups: named(paused) } } }]);
+    expect(runnable(driver).startable).toBe(isFifo ? 1 : 3);
+    expect(driver.machine.jobs.counts(queueId(1))?.limitedGroups).toBe(0);
+    expect(driver.machine.jobs.isNearLimit(queueId(1))).toBe(false);
   });
 
   it.each<[string, JobAttributes, number]>([

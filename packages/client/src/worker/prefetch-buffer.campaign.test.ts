@@ -29,6 +29,7 @@ const INTERFERENCES: [string, Interference, string[]][] = [
   ["a new due time", ({ queue }, id) => queue.reschedule(id, { delayMs: 60_000 }), []],
   ["a replacement", ({ queue }) => queue.send({ body: "new", slot: "s" }), ["new 1"]],
   ["a pause", ({ client }) => client.pauseQueue("q"), []],
+  ["a pause of its group", ({ client }) => client.pauseGroup("q", "g"), []],
   ["a purge", ({ client }) => client.purgeQueue("q"), []],
   [
     "a higher priority",

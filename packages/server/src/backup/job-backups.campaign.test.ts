@@ -1,7 +1,7 @@
 /** Tests that a restored backup has the state of every job control feature. */
 import { expect, test } from "vitest";
 import { JobBench } from "../../test/job-bench.ts";
-import { message } from "../../test/partition-bench.ts";
+import { context, message } from "../../test/partition-bench.ts";
 import { backUp, restoreCluster } from "./testing/group-backups.ts";
 
 test("a restored cluster has the job attributes, options, attempts, results and schedules of its backup", async () => {
@@ -34,6 +34,23 @@ test("a restored cluster has the job attributes, options, attempts, results and 
   expect(await copy.retry("q", dead)).toBe("retried");
   copy.settle();
   expect(await copy.texts("q")).toEqual(["dead"]);
+});
+
+test("a group that was paused in a backup gets no lease until it is resumed", async () => {
+  const bench = new JobBench();
+  const pause = (on: JobBench, isPaused: boolean): Promise<void> =>
+    on.run((broker) => broker.pauseGroup(context(), "q", { groupId: "g", isPaused }));
+  await bench.create("q", { partitions: 2 });
+  for (const body of ["a", "b", "c"]) await bench.sendOne("q", body, { groupId: "g" });
+  await bench.receiveOne("q");
+  await pause(bench, true);
+  const copy = new JobBench(
+    await restoreCluster(await backUp(bench.cluster), { nodes: 1, startMs: bench.cluster.nowMs() }),
+  );
+  await copy.sendOne("q", "other");
+  expect(await copy.texts("q")).toEqual(["other"]);
+  await pause(copy, false);
+  expect((await copy.texts("q")).toSorted()).toEqual(["a", "b", "c"]);
 });
 
 test("a restored managed dead-letter queue returns its messages with their options", async () => {
