@@ -93,6 +93,7 @@ export const JOB_LIMITS_TABLE: string = table(
     ],
     ["Concurrency limit", count(JOB.inFlight.max)],
     ["Group overrides per queue", count(JOB.groupOverrides.max)],
+    ["Paused message groups per queue", count(JOB.pausedGroups.max)],
     ["Hold of a message group", duration(JOB.holdGroupMs.max)],
     [
       "Message groups whose rate or hold is in effect",

@@ -205,7 +205,7 @@ export interface ClusterClient extends AsyncDisposable {
    */
   resumeQueue(name: string, options?: CallOptions): Promise<{ readonly changed: boolean }>;
   /**
-   * Pauses one message group, which need not have messages yet. Once the call resolves, no delivery of the group starts.
+   * Pauses one message group, which need not have messages yet. Once the call resolves, no lease of the group starts.
    * Running jobs finish, and sends succeed. Rejects with `LIMIT_REACHED` if 1,000 other groups are paused.
    */
   pauseGroup(name: string, groupId: string, options?: CallOptions): Promise<void>;

@@ -209,7 +209,7 @@ export interface QueueStats {
   readonly inFlight: number;
   /** The number of messages whose delay has not elapsed. */
   readonly delayed: number;
-  /** The age of the oldest message in milliseconds, or 0 if there is none. */
+  /** The age of the oldest message outside paused groups in milliseconds, or 0 if there is none. */
   readonly oldestMs: number;
   /** Messages sent per second, averaged over the last 5 to 10 seconds. */
   readonly sentPerSecond: number;

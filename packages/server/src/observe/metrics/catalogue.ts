@@ -86,7 +86,7 @@ export const METRICS = {
   },
   kqueuey_queue_oldest_seconds: {
     type: "gauge",
-    help: "Age of the oldest message in the queue that is not delayed, or 0 if there is none (reported by the queue's leader only).",
+    help: "Age of the oldest message in the queue that is neither delayed nor in a paused group, or 0 if there is none (reported by the queue's leader only).",
     labels: ["queue", "partition"],
   },
   kqueuey_queue_workers: {

@@ -227,7 +227,7 @@ export type QueueStats = Message<"kqueuey.v1.QueueStats"> & {
   delayed: number;
 
   /**
-   * The age of the oldest message that is not delayed, or 0 if there is none.
+   * The age of the oldest message that is neither delayed nor in a paused group, or 0 if there is none.
    */
   oldestMs: bigint;
 
