@@ -1,9 +1,13 @@
 /** Tests the costs of messages, and how rates in costs charge them. */
 import { describe, expect, test } from "vitest";
 import { DEBT_MS_MAX } from "../src/format/limits.ts";
-import { type Limit, queueId } from "../src/index.ts";
+import { PLAIN_JOB } from "../src/format/messages/job-record.ts";
+import { commandVersion, type Limit, queueId } from "../src/index.ts";
+import { encodeCommand } from "./commands.ts";
 import { resumed } from "./driver.ts";
-import { FIFO_QUEUE, JobDriver, perSecond, type TestJob } from "./job-driver.ts";
+import { arriving, deliver } from "./group-commands.ts";
+import { encodeJobCommand, FIFO_QUEUE, JobDriver, perSecond, type TestJob } from "./job-driver.ts";
+import { publish } from "./topic-commands.ts";
 
 const DAY = 86_400_000;
 
@@ -105,6 +109,25 @@ test("only a different rate clears a queue's debt, and it leaves the bucket empt
   expect(driver.take()).toEqual([1]);
   expect(takeUnder({ ...limit, inFlight: 9 })).toEqual([]);
   expect(takeUnder(inCosts(2_000, 1_000, 100))).toEqual([2, 3]);
+});
+
+test("a command with a cost or a rate in costs has an entry version that release 2.0.0 never receives", () => {
+  const [queue, job, limit] = [1, { cost: 2 }, inCosts(9, 1_000, 1)];
+  const followUp = { isFifo: false, options: job };
+  const override = { group: "g", key: new Uint8Array(16), limit };
+  const commands = [
+    encodeJobCommand({ op: "sendJobs", queue, messages: [{}, job] }),
+    encodeJobCommand({ op: "complete", queue, lease: [1, 2], messages: [{ target: 2, ...job }] }),
+    encodeJobCommand({ op: "putSchedule", queue, name: "n", job }),
+    publish([{ to: [] }, { to: [10], copyOptions: { ageMs: 0, ...job } }]),
+    ...[job, { followUp }].map((fields) =>
+      encodeCommand(deliver(1, arriving(queue, { job: { ...PLAIN_JOB, ...fields } }))),
+    ),
+    ...[{ limit }, { groupLimit: limit }, { groupOverrides: [override] }].map((jobs) =>
+      encodeCommand({ op: "set", queue, attributes: { jobs } }),
+    ),
+  ];
+  expect(commands.map((command) => commandVersion(command))).toEqual(commands.map(() => 12));
 });
 
 test("messages that share a job record keep their own costs through failures and a checkpoint", () => {
