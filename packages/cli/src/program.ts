@@ -18,6 +18,10 @@ import { addClusterPlan } from "./commands/cluster/plan.ts";
 import { addClusterSecure } from "./commands/cluster/secure.ts";
 import { addClusterStatus } from "./commands/cluster/status.ts";
 import { addDlq } from "./commands/dlq/dlq.ts";
+import { addGroupCancel } from "./commands/group/cancel.ts";
+import { addGroupList } from "./commands/group/list.ts";
+import { addGroupPause, addGroupResume } from "./commands/group/pause.ts";
+import { addGroupSet } from "./commands/group/set.ts";
 import { addKeyCreate } from "./commands/key/create.ts";
 import { addKeyList, addKeyShow } from "./commands/key/list.ts";
 import { addKeyReseal, addKeyRevoke, addKeyRotate } from "./commands/key/rotate.ts";
@@ -126,7 +130,7 @@ function buildProgram(context: CliContext, loaded?: ReadonlyMap<string, AddComma
     add(queue, context);
   }
   for (const add of [addSend, addReceive, addAck, addExtend, addRelease]) add(program, context);
-  for (const add of [addWork, addMessage, addSchedule, addDlq]) add(program, context);
+  for (const add of [addWork, addMessage, addGroup, addSchedule, addDlq]) add(program, context);
   for (const add of [addTopic, addPublish, addCluster, addKeys]) add(program, context);
   for (const add of [addTop, addDoctor, addBench, addCerts, addContext]) add(program, context);
   for (const add of [addWorkers, addFind, addHistory, addMoveCommand]) add(program, context);
@@ -154,6 +158,19 @@ function addMessage(program: Command, context: CliContext): void {
     addMessageResult,
   ]) {
     add(message, context);
+  }
+}
+
+function addGroup(program: Command, context: CliContext): void {
+  const group = program
+    .command("group")
+    .summary("list, pause, limit and cancel message groups, such as tenants")
+    .addHelpText(
+      "after",
+      exampleText(["kqueuey group list webhooks", "kqueuey group pause webhooks customer-7"]),
+    );
+  for (const add of [addGroupList, addGroupPause, addGroupResume, addGroupSet, addGroupCancel]) {
+    add(group, context);
   }
 }
 

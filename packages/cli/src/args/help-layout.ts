@@ -7,6 +7,7 @@ const EVERYDAY = "Everyday commands:";
 const SECTIONS: Readonly<Record<string, readonly string[]>> = {
   [EVERYDAY]: ["dev", "queue", "send", "work", "dlq", "find", "top", "doctor"],
   "Finished and running jobs:": ["history", "workers"],
+  "Tenants:": ["group"],
   "Topics and schedules:": ["topic", "publish", "schedule"],
   "Single messages:": ["message", "receive", "ack", "extend", "release"],
   "Queue definitions and data transfer:": ["apply", "export", "move", "outbox"],

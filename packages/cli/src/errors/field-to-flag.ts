@@ -22,7 +22,7 @@ const LIBRARY_ADVICE = /: ensureQueue .*$|, such as \{ data: …[^}]*\}/s;
 export function withFlagNames(message: string, command: Command): string {
   return message
     .replace(LIBRARY_ADVICE, "")
-    .replace(BURST_FIELD, (_, limit: string) => (limit === "limit" ? "--burst" : "--group-burst"))
+    .replace(BURST_FIELD, (_, limit: string) => burstFlagOf(limit, command))
     .replace(FIELD, (found: string, field: string, ...numbers: unknown[]) => {
       const kebab = field.replace(/_|(?=[A-Z])/g, "-").toLowerCase();
       const name = kebab.replace(/-ms$/, "");
@@ -38,4 +38,12 @@ export function withFlagNames(message: string, command: Command): string {
       }
       return `${option} is ${formatDuration(value)}; it must be from ${formatDuration(min)} to ${formatDuration(max)}`;
     });
+}
+
+/** `group set` has only `--burst`. The client calls the limit of a single group `limit`, like that of the queue. */
+function burstFlagOf(limit: string, command: Command): string {
+  const isGiven = (name: string): boolean => command.getOptionValue(name) !== undefined;
+  const isOfGroup = limit !== "limit" || (isGiven("forGroup") && !isGiven("burst"));
+  const hasGroupFlag = command.options.some(({ long }) => long === "--group-burst");
+  return isOfGroup && hasGroupFlag ? "--group-burst" : "--burst";
 }

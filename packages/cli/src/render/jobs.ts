@@ -54,7 +54,8 @@ function describeRetry({ initialMs, maxMs, factor, jitterPercent }: RetryPolicy)
   ]);
 }
 
-function describeLimit({ rate, inFlight = 0 }: Limit): string {
+/** Describes a limit: `10/s, burst 20, 5 in flight`. */
+export function describeLimit({ rate, inFlight = 0 }: Limit): string {
   const parts = joinDefined([
     rate && formatRateText(rateWithDefaults(rate)),
     rate?.burst === undefined ? undefined : `burst ${formatCount(rate.burst)}`,

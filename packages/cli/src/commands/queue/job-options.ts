@@ -42,7 +42,7 @@ export interface JobAttributeOptions {
 }
 
 /** The options of one limit. `prefix` is the part that their flags share. */
-interface LimitOptions {
+export interface LimitOptions {
   readonly prefix: string;
   readonly rate: OrOff<CountPerPeriod> | undefined;
   readonly burst: number | undefined;
@@ -60,15 +60,7 @@ export function addJobAttributeOptions(command: Command, isExisting: boolean): C
   const undoing = (flags: string, description: string): Option =>
     new Option(flags, description).hideHelp(!isExisting);
   const rows = JOB_SCALARS.filter(({ flag }) => command.options.every(({ long }) => long !== flag));
-  command
-    .optionsGroup("Limits across all workers (off removes a limit):")
-    .option(
-      "--rate <rate>",
-      "deliveries per period, such as 10/s or 1/30s, or costs, such as 90000cost/m",
-      parseRate,
-    )
-    .option("--burst <count>", "deliveries or costs at once (default: 50 ms worth)", parseBurst)
-    .option("--in-flight <count>", "messages being processed at a time", parseInFlight)
+  addLimitOptions(command.optionsGroup("Limits across all workers (off removes a limit):"))
     .option("--group-rate <rate>", "like --rate, for each message group", parseRate)
     .option("--group-burst <count>", "like --burst, for each message group", parseBurst)
     .option("--group-in-flight <count>", "like --in-flight, for each message group", parseInFlight)
@@ -106,9 +98,21 @@ export function addJobAttributeOptions(command: Command, isExisting: boolean): C
   return command.optionsGroup("Options:");
 }
 
+/** Adds `--rate`, `--burst` and `--in-flight`. */
+export function addLimitOptions(command: Command): Command {
+  return command
+    .option(
+      "--rate <rate>",
+      "deliveries per period, such as 10/s or 1/30s, or costs, such as 90000cost/m",
+      parseRate,
+    )
+    .option("--burst <count>", "deliveries or costs at once (default: 50 ms worth)", parseBurst)
+    .option("--in-flight <count>", "messages being processed at a time", parseInFlight);
+}
+
 /** Returns whether the changes that the options ask for depend on the queue's current attributes. */
 export function needsCurrentAttributes(options: JobAttributeOptions): boolean {
-  const hasLimit = [queueLimitOf(options), groupLimitOf(options)].some(isGiven);
+  const hasLimit = [limitOptionsOf(options), groupLimitOptionsOf(options)].some(isGiven);
   return hasLimit || hasRetryOptions(options) || options.removeOverride !== undefined;
 }
 
@@ -118,7 +122,7 @@ export function jobChangesOf(
   current: JobAttributes,
 ): JobAttributeChanges {
   const { forGroup } = options;
-  const [queue, group] = [queueLimitOf(options), groupLimitOf(options)];
+  const [queue, group] = [limitOptionsOf(options), groupLimitOptionsOf(options)];
   if (forGroup !== undefined && !isGiven(group)) {
     throw new UsageError("--for-group requires --group-rate, --group-burst or --group-in-flight");
   }
@@ -140,20 +144,26 @@ export function describeKeptBursts(
   options: JobAttributeOptions,
   { limit, groupLimit, groupOverrides }: JobAttributeChanges,
 ): string {
-  const describe = (given: LimitOptions, merged: Limit | null | undefined, owner = ""): string => {
-    const kept = merged?.rate?.burst;
-    if (given.rate === undefined || given.burst !== undefined || kept === undefined) return "";
-    return `kept the burst of ${formatCount(kept)}${owner}; ${given.prefix}burst changes it\n`;
-  };
-  const group = groupLimitOf(options);
+  const group = groupLimitOptionsOf(options);
   const ofOverrides = (options.forGroup ?? []).map((id) =>
-    describe(group, groupOverrides?.[id], ` for group ${escapeControls(id)}`),
+    describeKeptBurst(group, groupOverrides?.[id], ` for group ${escapeControls(id)}`),
   );
   return [
-    describe(queueLimitOf(options), limit),
-    describe(group, groupLimit, " per group"),
+    describeKeptBurst(limitOptionsOf(options), limit),
+    describeKeptBurst(group, groupLimit, " per group"),
     ...ofOverrides,
   ].join("");
+}
+
+/** Returns that line for one limit, or "" if its burst is the given one or the default. */
+export function describeKeptBurst(
+  given: LimitOptions,
+  merged: Limit | null | undefined,
+  owner = "",
+): string {
+  const kept = merged?.rate?.burst;
+  if (given.rate === undefined || given.burst !== undefined || kept === undefined) return "";
+  return `kept the burst of ${formatCount(kept)}${owner}; ${given.prefix}burst changes it\n`;
 }
 
 /** Returns the attributes that the options give a new queue. Only `attempts` is on by default, and needs its `off`. */
@@ -164,16 +174,19 @@ export function newJobAttributesOf(options: JobAttributeOptions): JobAttributes 
   );
 }
 
-function queueLimitOf({ rate, burst, inFlight }: JobAttributeOptions): LimitOptions {
+/** Returns the options that `addLimitOptions` has added. */
+export function limitOptionsOf({ rate, burst, inFlight }: JobAttributeOptions): LimitOptions {
   return { prefix: "--", rate, burst, inFlight };
 }
 
-function groupLimitOf(options: JobAttributeOptions): LimitOptions {
+/** Returns the `--group-*` options. */
+export function groupLimitOptionsOf(options: JobAttributeOptions): LimitOptions {
   const { groupRate: rate, groupBurst: burst, groupInFlight: inFlight } = options;
   return { prefix: "--group-", rate, burst, inFlight };
 }
 
-function isGiven({ rate, burst, inFlight }: LimitOptions): boolean {
+/** Returns whether the options change a part of the limit. */
+export function isGiven({ rate, burst, inFlight }: LimitOptions): boolean {
   return (rate ?? burst ?? inFlight) !== undefined;
 }
 
@@ -182,7 +195,8 @@ function hasRetryOptions(options: JobAttributeOptions): boolean {
   return (retryInitial ?? retryMax ?? retryFactor ?? retryJitter) !== undefined;
 }
 
-function mergeLimit(options: LimitOptions, current: Limit = {}): Limit {
+/** Returns the limit with the parts that the options give. Throws if that leaves a burst without a rate. */
+export function mergeLimit(options: LimitOptions, current: Limit = {}): Limit {
   const { prefix, rate = current.rate ?? OFF, inFlight = current.inFlight ?? OFF } = options;
   if (options.burst !== undefined && rate === OFF) {
     throw new UsageError(`${prefix}burst requires a rate, such as ${prefix}rate 10/s`);
@@ -233,7 +247,7 @@ function mergeOverrides(
   for (const group of options.removeOverride ?? []) overrides.delete(group);
   for (const group of options.forGroup ?? []) {
     const before = overrides.get(group) ?? current.groupLimit;
-    overrides.set(group, mergeLimit(groupLimitOf(options), before));
+    overrides.set(group, mergeLimit(groupLimitOptionsOf(options), before));
   }
   return Object.fromEntries(overrides);
 }

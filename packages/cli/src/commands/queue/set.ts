@@ -22,6 +22,7 @@ import {
   needsCurrentAttributes,
 } from "./job-options.ts";
 import { scalarIn } from "./scalar-options.ts";
+import { writeChanges } from "./write-changes.ts";
 
 interface Options extends ConfirmOptions, AttributeOptions, JobAttributeOptions {
   readonly contentBasedDeduplication?: boolean;
@@ -104,9 +105,11 @@ async function setQueue(
     ...jobChangesOf(options, before?.attributes ?? {}),
     ...(changesFifo(options) && (await fifoChangesOf(client, name, options, signal))),
   };
-  await client
-    .setQueueAttributes(name, all, { signal })
-    .catch(adviseOnScope(name, "--deduplication-scope messageGroup"));
+  await writeChanges(
+    client,
+    { queue: name, options, current: before?.attributes ?? {}, all },
+    signal,
+  ).catch(adviseOnScope(name, "--deduplication-scope messageGroup"));
   // The change is complete, so a failure to read its progress must not be reported as its failure.
   const after = await (changes.partitions === undefined
     ? before && describe()

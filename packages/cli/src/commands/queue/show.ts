@@ -1,6 +1,18 @@
 /** `kqueuey queue show`: prints one queue's message counts, attributes and tags. */
-import type { ClusterStatus, QueueDescription, QueueStats, Subscription } from "@kqueuey/client";
-import { describeDraining, describeGroup, listOf, showsGroups } from "@kqueuey/contract";
+import type {
+  ClusterClient,
+  ClusterStatus,
+  QueueDescription,
+  QueueStats,
+  Subscription,
+} from "@kqueuey/client";
+import {
+  describeDraining,
+  describeGroup,
+  formatNames,
+  listOf,
+  showsGroups,
+} from "@kqueuey/contract";
 import type { Command } from "commander";
 import {
   addClusterOptions,
@@ -58,7 +70,7 @@ async function showQueue(
   options: ClusterOptions,
 ): Promise<void> {
   const { signal } = context;
-  const { description, stats, activity, subscriptions, status } = await withClient(
+  const { description, stats, activity, subscriptions, paused, status } = await withClient(
     context,
     options,
     async (client) => {
@@ -68,13 +80,15 @@ async function showQueue(
       const subscriptions =
         description.topics &&
         (await subscriptionsOf(client, { queue: name, signal }).catch(ignoreUnlessCancelled));
+      const paused = await readPausedGroups(client, description, signal);
       if ((description.raftGroup ?? description.partitions) === undefined)
-        return { description, stats, activity, subscriptions };
+        return { description, stats, activity, subscriptions, paused };
       return {
         description,
         stats,
         activity,
         subscriptions,
+        paused,
         status: await client.clusterStatus({ signal }).catch(ignoreUnlessCancelled),
       };
     },
@@ -98,23 +112,35 @@ async function showQueue(
       deadLetters: deadLetterCountsToJson(deadLetters),
       ...expiries,
       ...activity,
+      pausedGroupIds: paused,
       ...placement,
       ...placed,
       subscriptions: subscriptions?.map(subscriptionToJson),
     },
     text:
       renderHealth(name, activity) +
-      renderDescription(description, deadLetters, { ...expiries, ...activity }, status) +
+      renderDescription(description, deadLetters, { ...expiries, ...activity, paused }, status) +
       renderWorkers(activity) +
       table +
       renderSubscriptions(subscriptions),
   });
 }
 
+/** Returns undefined if no group is paused, or if the groups cannot be listed, which needs the right `inspect`. */
+async function readPausedGroups(
+  client: ClusterClient,
+  { name, pausedGroups }: QueueDescription,
+  signal: AbortSignal,
+): Promise<readonly string[] | undefined> {
+  if (pausedGroups === undefined) return undefined;
+  const list = await client.listGroups(name, { signal }).catch(ignoreUnlessCancelled);
+  return list?.groups.filter(({ isPaused }) => isPaused).map(({ groupId }) => groupId);
+}
+
 function renderDescription(
   description: QueueDescription,
   deadLetters: DeadLetterCounts,
-  observed: Expiries & Activity,
+  observed: Expiries & Activity & { readonly paused: readonly string[] | undefined },
   status: ClusterStatus | undefined,
 ): string {
   const tags = Object.entries(description.tags).map(([name, value]) => `${name}=${value}`);
@@ -133,6 +159,7 @@ function renderDescription(
     ...workerPairs(observed),
     ...noisyPairs(description),
     ...pausedPairs(description),
+    ...pausedGroupPairs(description, observed.paused),
     ...groupPairs(description, status),
     ...partitionPairs(description),
     ...withReach(settingPairs(description), observed),
@@ -211,6 +238,15 @@ function partitionPairs({ attributes, partitions }: QueueDescription): readonly 
 
 function pausedPairs({ pausedAtMs }: QueueDescription): readonly Pair[] {
   return pausedAtMs === undefined ? [] : [["paused since", formatTime(pausedAtMs)]];
+}
+
+function pausedGroupPairs(
+  { pausedGroups }: QueueDescription,
+  ids: readonly string[] = [],
+): readonly Pair[] {
+  if (pausedGroups === undefined) return [];
+  const names = ids.length === 0 ? "" : ` (${formatNames(ids)})`;
+  return [["paused groups", formatCount(pausedGroups) + names]];
 }
 
 function noisyPairs(description: QueueDescription): readonly Pair[] {
