@@ -45,7 +45,7 @@ test("a waiting parent shows its children, and runs only after incomplete work i
   expect(await button("Run selected now").isDisabled()).toBe(true);
   await button("Run invoice").click();
   await button("Run 1 incomplete parent").click();
-  await page.getByText("1 incomplete parent made available").waitFor();
+  await page.getByText("1 incomplete parent made due now").waitFor();
   expect(await client.describeQueue("assemble")).toMatchObject({ available: 2, delayed: 0 });
   expect(errors).toEqual([]);
 });

@@ -376,7 +376,7 @@ describe("search, history and overviews in the console", () => {
     await page.getByLabel("Select all 4").check();
     await checkLayout(page, "search");
     await button(page, "Run selected now").click();
-    await page.getByText("2 delayed messages made available", { exact: true }).waitFor();
+    await page.getByText("2 delayed messages made due now", { exact: true }).waitFor();
 
     await page.getByLabel("Exact group name").fill("");
     await page.getByLabel("Search ids").fill("<h1>yearly");

@@ -81,6 +81,10 @@ describe("restricted access keys", () => {
     const page = await open("/queues/audited/messages", { keyId: "auditor" });
     await page.locator("summary", { hasText: "job 0" }).waitFor();
     expect(await button(page, "Send message").count()).toBe(0);
+    await api("JobService/PauseGroup", { queue: "audited", groupId: "acme" });
+    await page.getByRole("tab", { name: "Statistics" }).click();
+    await page.getByRole("row", { name: /acme paused/ }).waitFor();
+    expect(await button(page, "Actions for group acme").count()).toBe(0);
   });
 
   test("a tenant sends to its own queue, sees no other, and is refused a pause", async () => {

@@ -10,14 +10,16 @@ import type { ReactNode } from "react";
 import { Duration, Field, FieldGroup } from "../components/form.tsx";
 import { whyUnavailable } from "./availability.ts";
 import { editedJobsOf } from "./job-attributes.ts";
-import { overridesText, textsOf } from "./limit-text.ts";
+import { overridesText, RATE_HINT, textsOf } from "./limit-text.ts";
 import { ScalarField } from "./scalar-attribute.tsx";
 
 /** Renders the fields with the queue's current attributes. An empty field turns its feature off. */
 export function JobAttributeFields({
   description,
+  overrides = description.attributes?.jobs?.groupOverrides?.groups ?? {},
 }: {
   readonly description: DescribeQueueResponse;
+  readonly overrides?: Readonly<Record<string, Limit>>;
 }): ReactNode {
   const jobs = editedJobsOf(description.attributes);
   const deadLetter = description.attributes?.deadLetter;
@@ -25,7 +27,7 @@ export function JobAttributeFields({
   return (
     <>
       <RetryFields retry={jobs?.retry} />
-      <LimitsFields jobs={jobs} whyNoQueueLimit={limits} />
+      <LimitsFields jobs={jobs} overrides={overrides} whyNoQueueLimit={limits} />
       {JOB_SCALARS.map((row) => {
         const whyNot = row.feature && whyUnavailable(row.feature, description);
         const lacksTarget = row.name === "deadLetterExpired" && deadLetter === undefined;
@@ -78,15 +80,16 @@ function RetryFields({ retry }: { readonly retry: JobAttributes["retry"] }): Rea
 
 interface LimitsFieldsProps {
   readonly jobs: JobAttributes | undefined;
+  readonly overrides: Readonly<Record<string, Limit>>;
   readonly whyNoQueueLimit: string | undefined;
 }
 
-function LimitsFields({ jobs, whyNoQueueLimit }: LimitsFieldsProps): ReactNode {
+function LimitsFields({ jobs, overrides, whyNoQueueLimit }: LimitsFieldsProps): ReactNode {
   return (
     <>
       <FieldGroup
         legend="Queue limit"
-        hint={whyNoQueueLimit ?? "For all workers together. Write a rate as 10/s."}
+        hint={whyNoQueueLimit ?? `For all workers together. ${RATE_HINT}`}
       >
         {whyNoQueueLimit === undefined && <LimitFields name="limit" limit={jobs?.limit} />}
       </FieldGroup>
@@ -101,7 +104,7 @@ function LimitsFields({ jobs, whyNoQueueLimit }: LimitsFieldsProps): ReactNode {
             rows={2}
             spellCheck={false}
             className="code"
-            defaultValue={overridesText(jobs?.groupOverrides?.groups ?? {})}
+            defaultValue={overridesText(overrides)}
           />
         </Field>
       </FieldGroup>
@@ -110,11 +113,12 @@ function LimitsFields({ jobs, whyNoQueueLimit }: LimitsFieldsProps): ReactNode {
 }
 
 interface LimitFieldsProps {
-  readonly name: "limit" | "groupLimit";
+  readonly name: "limit" | "groupLimit" | "own";
   readonly limit: Limit | undefined;
 }
 
-function LimitFields({ name, limit }: LimitFieldsProps): ReactNode {
+/** Renders the parts of one limit. `limitIn` reads them. */
+export function LimitFields({ name, limit }: LimitFieldsProps): ReactNode {
   const { rate, burst, inFlight } = textsOf(limit);
   return (
     <div className="form__row">

@@ -102,11 +102,7 @@ export function jobChangesIn(
 function limitChangesIn(form: FormData, now?: JobAttributes): JobAttributeChanges | string {
   const changes: JobAttributeChanges = {};
   for (const name of ["limit", "groupLimit"] as const) {
-    const limit = parseLimit({
-      rate: textIn(form, `${name}-rate`),
-      burst: textIn(form, `${name}-burst`),
-      inFlight: textIn(form, `${name}-in-flight`),
-    });
+    const limit = limitIn(form, name);
     if (typeof limit === "string") return `${QUEUE_ATTRIBUTES[name].label}: ${limit}`;
     if (differs(now, { [name]: limit })) changes[name] = limit;
   }
@@ -114,6 +110,15 @@ function limitChangesIn(form: FormData, now?: JobAttributes): JobAttributeChange
   if (typeof groups === "string") return groups;
   if (differs(now, { groupOverrides: { groups } })) changes.groupOverrides = { groups };
   return changes;
+}
+
+/** Returns the limit in the `LimitFields` with this name, or an error message. */
+export function limitIn(form: FormData, name: string): LimitValue | string {
+  return parseLimit({
+    rate: textIn(form, `${name}-rate`),
+    burst: textIn(form, `${name}-burst`),
+    inFlight: textIn(form, `${name}-in-flight`),
+  });
 }
 
 function retryIn(form: FormData): NewRetryPolicy | string {

@@ -4,16 +4,18 @@ import {
   JOB_LIMITS,
   parseRateText,
   rangeWhenOn,
+  rateLimitsOf,
   rateWithDefaults,
 } from "@kqueuey/contract";
 import { wholeNumberOf } from "../components/form.tsx";
 import { count } from "../text/format.ts";
 
-/** At most `count` deliveries per `perMs`. A `burst` of 0 selects the default. */
+/** At most `count` deliveries, or units of cost, per `perMs`. A `burst` of 0 selects the default. */
 export interface RateValue {
   readonly count: number;
   readonly perMs: number;
   readonly burst: number;
+  readonly unit?: string | undefined;
 }
 
 /** A limit on deliveries. An `inFlight` of 0 does not limit the concurrency. */
@@ -30,10 +32,14 @@ export interface LimitTexts {
 }
 
 /** A limit as the cluster reports it. */
-interface ReportedLimit {
+export interface ReportedLimit {
   readonly inFlight: number;
   readonly rate?: RateValue | undefined;
 }
+
+/** Says how to type a rate and its unit. */
+export const RATE_HINT =
+  "Write a rate as 10/s, or as 90000cost/m to count the costs of the messages.";
 
 /** Describes a limit: `10/s, bursts of 20, 5 in flight`. */
 export function describeLimit(limit: ReportedLimit): string {
@@ -62,11 +68,12 @@ export function parseLimit(texts: LimitTexts): LimitValue | string {
   const range = rangeWhenOn(JOB_LIMITS.inFlight);
   const inFlight = wholeNumberOf(texts.inFlight, "The in-flight limit", range) ?? 0;
   if (typeof inFlight === "string") return inFlight;
-  const burst = wholeNumberOf(texts.burst, "The burst", JOB_LIMITS.rateBurst) ?? 0;
-  if (typeof burst === "string") return burst;
-  if (texts.rate.trim() === "") return burst === 0 ? { inFlight } : "A burst needs a rate.";
+  if (texts.rate.trim() === "")
+    return texts.burst.trim() === "" ? { inFlight } : "A burst needs a rate.";
   const parsed = parseRateText(texts.rate);
   if (!parsed.ok) return `The rate ${parsed.reason}.`;
+  const burst = wholeNumberOf(texts.burst, "The burst", rateLimitsOf(parsed.value.unit).burst) ?? 0;
+  if (typeof burst === "string") return burst;
   return { inFlight, rate: { ...parsed.value, burst } };
 }
 

@@ -12,7 +12,10 @@ interface ConfirmByNameProps {
   readonly action: string;
   /** False while the text does not yet say what the action does. */
   readonly isReady?: boolean;
-  readonly onConfirm: () => Promise<void>;
+  readonly cancelLabel?: string;
+  readonly onConfirm: (form: FormData) => Promise<void>;
+  /** Fields whose values the action needs. */
+  readonly children?: ReactNode;
 }
 
 /** Enables the action only after the user has typed the name of its target. */
@@ -21,6 +24,8 @@ export function ConfirmByName({
   name,
   action,
   isReady = true,
+  cancelLabel = "Cancel",
+  children,
   ...dialog
 }: ConfirmByNameProps): ReactNode {
   const [typed, setTyped] = useState("");
@@ -28,19 +33,21 @@ export function ConfirmByName({
     setTyped("");
     dialog.onClose();
   };
-  const confirm = async (): Promise<undefined> => {
-    await onConfirm();
+  const confirm = async (form: FormData): Promise<undefined> => {
+    await onConfirm(form);
     close();
   };
   return (
     <Dialog {...dialog} onClose={close}>
       <Form
         action={action}
+        cancelLabel={cancelLabel}
         isDangerous
         isReady={isReady && typed === name}
         onSubmit={confirm}
         onCancel={close}
       >
+        {children}
         <Field
           label="Type the name to confirm"
           hint={

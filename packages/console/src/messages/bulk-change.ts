@@ -55,7 +55,7 @@ export const BULK_ACTIONS: Readonly<Record<BulkAction, ActionTexts>> = {
     label: "Run selected now",
     icon: "play",
     noun: "delayed message",
-    done: "made available",
+    done: "made due now",
   },
   cancel: {
     verb: "Cancel",
@@ -71,7 +71,7 @@ export const BULK_ACTIONS: Readonly<Record<BulkAction, ActionTexts>> = {
     label: "Run now …",
     icon: "play",
     noun: "incomplete parent",
-    done: "made available",
+    done: "made due now",
     warning: INCOMPLETE_WARNING,
   },
 };

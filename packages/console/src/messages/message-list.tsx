@@ -65,9 +65,7 @@ function Entry({ queue, source, message, nowMs, controlsOf }: EntryProps): React
       {controls?.before}
       <details onToggle={({ currentTarget }) => setOpen(currentTarget.open)}>
         <summary>
-          <span className={`tag tag--${finished?.outcome ?? message.state}`}>
-            {stateOf(message)}
-          </span>
+          <span className={stateClassOf(message)}>{stateOf(message)}</span>
           <span className="messages__text">
             {(priority === "high" || priority === "low") && (
               <span className="tag">{priority} priority</span>
@@ -107,11 +105,12 @@ export function excerptOf({ body, isLost }: PeekedMessage): string {
   return body.case === "text" ? excerpt(body.value) : "(binary data)";
 }
 
-/** Returns a message's group, its children, its holder, and its times and attempts once it has finished. */
+/** Returns a message's group, its cost, its children, its holder, and its times and attempts once it has finished. */
 export function metaOf({ groupId, finished, receiveCount, heldBy, job }: PeekedMessage): string {
   const attempts = finished === undefined ? [] : describeAttempts(finished, receiveCount);
   return [
     groupId && `group ${groupId}`,
+    job?.cost && `cost ${count(job.cost)}`,
     job?.children && `children: ${describeChildCounts(job.children)}`,
     heldBy && describeHolder(heldBy),
     finished && describeRun(finished),
@@ -152,12 +151,37 @@ const STATES: Readonly<Record<string, string>> = {
   moving: "moving",
 };
 
-/** Names a message's state, with the time left on its delay or lease. */
-export function stateOf({ state, remainingMs, finished, heldBy, job }: PeekedMessage): string {
+const RESTRICTIONS: ReadonlyMap<string, string> = new Map([
+  ["group_paused", "group paused"],
+  ["group_held", "group on hold"],
+  ["group_rate", "group rate limit"],
+  ["group_in_flight", "group in-flight limit"],
+  ["queue_rate", "rate limit"],
+  ["queue_in_flight", "in-flight limit"],
+]);
+
+/** Returns what keeps a message from being delivered although it is due. No worker waits for a dead letter. */
+function restrictionOf(message: PeekedMessage): PeekedMessage["restriction"] {
+  return message.isDeadLetter ? undefined : message.restriction;
+}
+
+/** Returns the classes of the tag that shows `stateOf`. */
+export function stateClassOf(message: PeekedMessage): string {
+  const state = restrictionOf(message) === undefined ? message.state : "delayed";
+  return `tag tag--${message.finished?.outcome ?? state}`;
+}
+
+/** Names a message's state, or what holds it back, with the time left on its delay, lease or restriction. */
+export function stateOf(message: PeekedMessage): string {
+  const { state, finished, heldBy, job } = message;
   if (finished !== undefined) return outcomeOf(finished);
   if (waitsForChildren(job)) return "waiting for children";
   if (heldBy?.isCancelled) return "cancelled, stopping";
-  const name = STATES[state] ?? state;
+  const restriction = restrictionOf(message);
+  const name = restriction
+    ? (RESTRICTIONS.get(restriction.reason) ?? "held back")
+    : (STATES[state] ?? state);
+  const { remainingMs } = restriction ?? message;
   return remainingMs === undefined ? name : `${name}, ${duration(Number(remainingMs))} left`;
 }
 
@@ -207,6 +231,7 @@ function jobDetailsOf(job: JobDetails | undefined): [string, string][] {
   if (job === undefined) return [];
   const { priority, slot, expiresInMs, progress, keepsResult } = job;
   const facts: [string, string][] = [["Priority", priority]];
+  if (job.cost !== undefined) facts.push(["Cost", count(job.cost)]);
   if (slot !== undefined) facts.push(["Slot", slot]);
   if (expiresInMs !== undefined) facts.push(["Expires", `in ${duration(Number(expiresInMs))}`]);
   if (progress !== undefined) facts.push(["Progress", progress]);

@@ -3,7 +3,13 @@ import { escapeDisplayControls, type FindMessagesResponse } from "@kqueuey/contr
 import type { ReactNode } from "react";
 import { sourceNameOf } from "../../api/dead-letter.ts";
 import { Link } from "../../components/link.tsx";
-import { excerptOf, metaOf, reasonOf, stateOf } from "../../messages/message-list.tsx";
+import {
+  excerptOf,
+  metaOf,
+  reasonOf,
+  stateClassOf,
+  stateOf,
+} from "../../messages/message-list.tsx";
 import { timestamp } from "../../text/format.ts";
 
 /** Lists each match with its queue, state and last error, as a link to the message's page. */
@@ -18,7 +24,7 @@ export function MatchList({ matches }: Pick<FindMessagesResponse, "matches">): R
           <li key={`${holder} ${id} ${finished?.finishedAtMs}`}>
             <Link to={{ page: "message", queue: holder, id }} className="match">
               <strong className="match__queue">{queue}</strong>
-              <span className={`tag tag--${finished?.outcome ?? state}`}>
+              <span className={state === "dead" ? "tag tag--dead" : stateClassOf(message)}>
                 {state === "dead" ? "dead letter" : stateOf(message)}
               </span>
               <span className="match__content">

@@ -111,7 +111,10 @@ function Reschedule({ id, choices, onChange }: ActionProps): ReactNode {
       </button>
       <Dialog isOpen={isOpen} onClose={close} title="Reschedule the message">
         <Form action="Reschedule" onSubmit={reschedule} onCancel={close}>
-          <Field label="Delay" hint="Counted from now. 0 makes the message available at once.">
+          <Field
+            label="Delay"
+            hint="Counted from now. Even with 0, the message still waits for a pause, hold or limit of its group or queue."
+          >
             <Duration name="delay" ms={0} />
           </Field>
           {choices.waitsForChildren && (

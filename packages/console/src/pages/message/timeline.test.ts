@@ -39,9 +39,9 @@ test("a ready message is shown as receivable only if nothing holds it back", () 
     "It can be received.",
   ]);
   expect(["paused", "full", "blocked"].map((reason) => currentTextFor(reason))).toEqual(
-    Array(3).fill("It is held back."),
+    Array(3).fill("It cannot be received now."),
   );
-  expect(currentTextFor("blocked", 14_000n)).toBe("Held back for 14 s more.");
+  expect(currentTextFor("blocked", 14_000n)).toBe("For 14 s more.");
 });
 
 test("the timeline distinguishes a postponed message from one that was sent with a delay", () => {

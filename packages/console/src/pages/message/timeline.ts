@@ -141,13 +141,11 @@ function currentStep(
     case "moving":
       return { title: "Moving", text: "It is being moved to another queue.", when: "now" };
     default: {
+      if (!HELD_BACK.has(reason))
+        return { title: "Available", text: "It can be received.", when: "now" };
       // Some reasons, such as a paused queue, have no known end time.
-      const text = HELD_BACK.has(reason) ? "It is held back." : "It can be received.";
-      return {
-        title: "Available",
-        text: left === "" ? text : `Held back for${left}`,
-        when: "now",
-      };
+      const text = left === "" ? "It cannot be received now." : `For${left}`;
+      return { title: "Held back", text, when: "now" };
     }
   }
 }

@@ -31,12 +31,17 @@ interface AttributesFormProps extends Omit<AttributesDialogProps, "isOpen"> {
     form: FormData,
     now: QueueAttributes | undefined,
   ) => AttributeChanges | string;
+  /** Writes what is not among those changes, before they are written. A returned error message stops the saving. */
+  readonly saveFirst?: (
+    form: FormData,
+    now: QueueAttributes | undefined,
+  ) => Promise<string | undefined>;
   readonly children: (description: DescribeQueueResponse) => ReactNode;
 }
 
 /** Writes the attributes that the user has changed. */
 export function AttributesForm(props: AttributesFormProps): ReactNode {
-  const { description, changesIn, onChange, onClose, children } = props;
+  const { description, changesIn, saveFirst, onChange, onClose, children } = props;
   const { queue } = description;
   const toasts = Toast.useToastManager();
   const losses = useLossConfirmation();
@@ -53,6 +58,8 @@ export function AttributesForm(props: AttributesFormProps): ReactNode {
   ): Promise<string | undefined> => {
     const changes = changesIn(form, current.attributes);
     if (typeof changes === "string") return changes;
+    const error = await saveFirst?.(form, current.attributes);
+    if (error !== undefined) return error;
     if (changes.removeDeadLetter || Object.keys(changes.attributes ?? {}).length > 0)
       await queueApi.setQueueAttributes({ queue, ...changes });
     toasts.add({ title: `Settings of ${queue} saved` });

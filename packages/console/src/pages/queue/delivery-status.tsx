@@ -28,7 +28,8 @@ export function DeliveryStatus({ description, limitedBy }: DeliveryStatusProps):
         <h2 id="delivery">Delivery</h2>
         {limitedBy !== "" && (
           <span className="quiet">
-            The queue is held back by {describeBacklogLimit({ limitedBy })}.
+            {limitedBy === "group" ? "Some messages are" : "The queue is"} held back by{" "}
+            {describeBacklogLimit({ limitedBy })}.
           </span>
         )}
       </div>
@@ -61,6 +62,7 @@ function limitFactsOf(description: DescribeQueueResponse): Facts {
   if (groupLimit !== undefined || overrides > 0 || limitedGroups > 0) {
     facts.push(["Groups waiting for a limit or hold", count(limitedGroups)]);
   }
+  if (description.pausedGroups > 0) facts.push(["Paused groups", count(description.pausedGroups)]);
   if (maxMessages) {
     const length = available + inFlight + delayed;
     const text = `${count(length)} of ${plural(maxMessages, "message")}`;

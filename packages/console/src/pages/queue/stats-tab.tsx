@@ -4,8 +4,8 @@ import { type ReactNode, useCallback, useState } from "react";
 import type { WorkerList } from "../../api/worker-lists.ts";
 import { StatsPanel } from "../../components/stats-panel.tsx";
 import { plural } from "../../text/format.ts";
+import { MessageGroups } from "../groups/message-groups.tsx";
 import { DeliveryStatus } from "./delivery-status.tsx";
-import { MessageGroups } from "./message-groups.tsx";
 import { Partitions } from "./partitions.tsx";
 import { PausedSchedules } from "./paused-schedules.tsx";
 import { QueuePlacement } from "./queue-placement.tsx";
@@ -20,9 +20,9 @@ interface StatsTabProps {
   readonly workers: WorkerList;
 }
 
-/** Shows a queue's statistics and workers, and says if messages have expired or groups are being deprioritised. */
+/** Shows a queue's statistics and workers, and says if messages have expired. */
 export function StatsTab({ description, stats, workers }: StatsTabProps): ReactNode {
-  const { queue, noisyGroups, availableQuiet, partitions } = description;
+  const { queue, partitions } = description;
   // Without a worker, the jobs would wait even if there were no limit.
   const {
     expired = 0n,
@@ -68,13 +68,6 @@ export function StatsTab({ description, stats, workers }: StatsTabProps): ReactN
         <p>
           {plural(Number(expired), "message")} expired without being acknowledged since this node
           loaded its state, most recently at {new Date(Number(lastExpiredAtMs)).toLocaleString()}.
-        </p>
-      )}
-      {noisyGroups > 0 && (
-        <p className="quiet">
-          {plural(noisyGroups, "message group")} {noisyGroups === 1 ? "holds" : "hold"} more than a
-          fair share of the in-flight messages: {plural(availableQuiet, "message")} of other groups
-          will be delivered first.
         </p>
       )}
     </>
