@@ -5,9 +5,9 @@ import { PLAIN_JOB } from "../src/format/messages/job-record.ts";
 import { commandVersion, type Limit, queueId } from "../src/index.ts";
 import { encodeCommand } from "./commands.ts";
 import { resumed } from "./driver.ts";
-import { arriving, deliver } from "./group-commands.ts";
 import { encodeJobCommand, FIFO_QUEUE, JobDriver, perSecond, type TestJob } from "./job-driver.ts";
 import { publish } from "./topic-commands.ts";
+import { arriving, deliver } from "./transfer-commands.ts";
 
 const DAY = 86_400_000;
 

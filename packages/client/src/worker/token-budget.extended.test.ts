@@ -54,6 +54,7 @@ test.for([
     const burst = (count * 50) / MINUTE;
     expect(provider.tokens).toBeLessThanOrEqual(MINUTES * BUDGET + burst + provider.largest);
     expect(provider.tenants.size).toBe(100);
+    expect(provider.tenants.size).toBe(100);
     expect(provider.largest).toBeGreaterThan(40_000);
   },
 );

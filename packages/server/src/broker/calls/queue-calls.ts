@@ -231,6 +231,11 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
     group: GroupId,
     request: MessageRequest,
   ): Promise<SuccessReply> {
+    if (request.kind === "command" && !this.#knowsLevelOf(request.command)) {
+      return this.#requireLevelOf(context, request.command).then(() =>
+        this.callMessages(context, group, request),
+      );
+    }
     if (group === PARTITIONED) return this.#callPartitions(context, request);
     return callEngine(this.engine, group, request, this.host).then((reply) => {
       if (!wasTurnedAway(reply)) return reply;
