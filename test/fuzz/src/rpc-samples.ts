@@ -133,6 +133,13 @@ function jobSamples(queue: string, [receiptHandle = ""]: readonly string[]): rea
     sample("setQueueAttributes", SetQueueAttributesRequestSchema, { queue, attributes: { jobs } }),
     sample("send", SendRequestSchema, { queue, messages: [message] }),
     sample("cancelMessage", CancelMessageRequestSchema, { queue, slot: "s" }),
+    sample("cancelMessages", RPC.cancelMessages.input, { queue, groupId: "g", deadLetters: true }),
+    sample("pauseGroup", RPC.pauseGroup.input, { queue, groupId: "g", requestId }),
+    sample("resumeGroup", RPC.resumeGroup.input, { queue, groupId: "g" }),
+    sample("setGroupLimits", RPC.setGroupLimits.input, {
+      queue,
+      groups: { g: { rate: { count: 9, unit: "cost" }, removeInFlight: true }, h: { reset: true } },
+    }),
     sample("rescheduleMessage", RescheduleMessageRequestSchema, { queue, messageId, delayMs: 5 }),
     sample("complete", CompleteRequestSchema, {
       queue,

@@ -4,7 +4,12 @@ import { withoutOneOption } from "../step.ts";
 import type { Choices, LabelledMessage } from "./choices.ts";
 import type { QueueRole } from "./queue-roles.ts";
 
-const GROUPS = ["a", "b", "c"];
+/** The message groups that programs use. */
+export const GROUPS: readonly string[] = ["a", "b", "c"];
+/** It adds no token during a program, because the end of an arbitrary debt could race with a call. */
+export const COST_RATE = { count: 10, burst: 10, perMs: 86_400_000, unit: "cost" } as const;
+/** The largest cost is above the burst of that rate. */
+const COSTS = [2, 4, 25];
 const KEYS = ["k1", "k2", "k3"];
 /** Every message of this slot has a delay. */
 const DEBOUNCED = "debounced";
@@ -39,6 +44,7 @@ function jobMessage(choices: Choices, queue: QueueRole): LabelledMessage {
     ...plainMessage(choices, queue),
     ...(random.chance(1, 3) && { groupId: random.pick(GROUPS) }),
     ...(random.chance(1, 8) && { attributes: { colour: "red" }, traceHeader: "Root=1" }),
+    ...maybeCost(choices),
     ...(choices.uses("expiry", 5) && { ttlMs: choices.duration("ttl") }),
     ...(isStandard && choices.uses("delays", 5) && { delayMs: choices.duration("delay") }),
     ...(isStandard &&
@@ -54,6 +60,12 @@ function jobMessage(choices: Choices, queue: QueueRole): LabelledMessage {
           : !isUnique && choices.uses("delays") && { maxDelayMs: choices.duration("delay") }),
       }),
   };
+}
+
+/** Sometimes draws a cost. It draws no random number in a program without costs. */
+export function maybeCost(choices: Choices): { readonly cost?: number } {
+  const hasCost = choices.has("tenants") && choices.random.chance(1, 2);
+  return hasCost ? { cost: choices.random.pick(COSTS) } : {};
 }
 
 /** Draws a message with any options. */
@@ -79,7 +91,8 @@ export function changeableAttributes(
   const visibilityTimeoutMs = choices.duration("lease");
   if (deadLetters === undefined) return { visibilityTimeoutMs };
   const rate = { count: 2, burst: 2, perMs: choices.duration("ratePeriod") };
-  const limit = random.pick([{ inFlight: 1 }, { inFlight: 2 }, { rate }]);
+  const ofCosts = choices.has("tenants") ? [{ rate: COST_RATE }, { rate: COST_RATE }] : [];
+  const limit = random.pick([{ inFlight: 1 }, { inFlight: 2 }, { rate }, ...ofCosts]);
   // The jitter is a hash of the sequence number, which is a freedom.
   const retry = { initialMs: choices.duration("delay"), factor: 1, jitterPercent: 0 };
   return {

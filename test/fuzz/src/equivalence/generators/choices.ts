@@ -28,6 +28,7 @@ export const FEATURES = [
   "schedules",
   "slots",
   "sqs",
+  "tenants",
   "unique-slots",
   "workers",
 ] as const;
@@ -90,6 +91,8 @@ const RECENT = 8;
 const UNIQUE_DIGITS = [0, 4, 5, 9];
 /** The seeds with parents leave these remainders when they are divided by 7. */
 const FAN_IN_REMAINDERS = [4, 5, 6];
+/** The seeds that control message groups and have costs leave these remainders when they are divided by 11. */
+const TENANT_REMAINDERS = [3, 6, 7, 9, 10];
 
 /** Draws queues, messages and durations. */
 export class Choices {
@@ -112,6 +115,7 @@ export class Choices {
     this.#reference = reference;
     const isOn = (name: Feature): boolean => {
       if (name === "fan-in") return FAN_IN_REMAINDERS.includes(seed % 7);
+      if (name === "tenants") return TENANT_REMAINDERS.includes(seed % 11);
       return name === "unique-slots" ? UNIQUE_DIGITS.includes(seed % 10) : random.chance(3, 4);
     };
     this.#features = [...FEATURES.filter(isOn), ...KNOWN_DIFFERENCES].filter(

@@ -77,6 +77,7 @@ function toEntry(
   const seconds = (ms: number | undefined) => (ms === undefined ? undefined : ms / 1_000);
   const options = {
     priority: message.priority,
+    cost: message.cost,
     [message.replace === false ? "uniqueSlot" : "slot"]: message.slot,
     ttlSeconds: seconds(message.ttlMs),
     maxDelaySeconds: seconds(message.maxDelayMs),

@@ -22,6 +22,7 @@ import { SCHEDULE_GENERATORS } from "./schedules.ts";
 import { ACT_ON_SELECTION, SELECTION_GENERATORS } from "./selections.ts";
 import { SQS_MESSAGE_GENERATORS } from "./sqs-messages.ts";
 import { PERMISSIONS, SQS_QUEUE_GENERATORS } from "./sqs-queues.ts";
+import { GROUP_GENERATORS, KEPT_COST } from "./tenants.ts";
 import { UNIQUE_SLOTS } from "./unique-slots.ts";
 
 type QueueOperation = Exclude<keyof typeof OPERATIONS, keyof typeof TOPIC_OPERATIONS>;
@@ -36,6 +37,7 @@ const OPERATION_GENERATORS: Readonly<Record<QueueOperation, Generator>> = {
   ...JOB_GENERATORS,
   ...SCHEDULE_GENERATORS,
   ...SELECTION_GENERATORS,
+  ...GROUP_GENERATORS,
   replaceText: PERMISSIONS,
 };
 
@@ -52,6 +54,7 @@ const GENERATORS: Readonly<Record<string, Generator>> = {
   history: HISTORY,
   uniqueSlots: UNIQUE_SLOTS,
   ...FAN_IN_GENERATORS,
+  keptCost: KEPT_COST,
 };
 
 /** Programs that use queues without topics. */

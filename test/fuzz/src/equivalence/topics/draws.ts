@@ -1,5 +1,6 @@
 /** Draws the topics, subscriptions and messages of topic programs. */
 import { isFifoQueueName } from "@kqueuey/contract";
+import { maybeCost } from "../generators/arguments.ts";
 import type { Choices } from "../generators/choices.ts";
 import { DURATIONS } from "../timing.ts";
 import { FILTER_NAMES, type Publication, type Settings } from "./publications.ts";
@@ -73,15 +74,16 @@ export function anyPublications(choices: Choices, topic: string, max = 4): Publi
   }));
 }
 
-/** Adds the options that only a native publish to a standard topic can have. */
+/** Adds the options that only a native publish can have. A FIFO topic takes only a cost. */
 export function withAnyOptions(
   choices: Choices,
   topic: string,
   publication: Publication,
 ): Publication {
-  if (isFifoQueueName(topic)) return publication;
+  const withCost = { ...publication, ...maybeCost(choices) };
+  if (isFifoQueueName(topic)) return withCost;
   return {
-    ...publication,
+    ...withCost,
     ...(choices.random.chance(1, 5) && { priority: choices.random.pick(["high", "low"] as const) }),
     ...(choices.uses("delays", 6) && { delayMs: DURATIONS.delay[0] }),
     ...(choices.uses("expiry", 6) && { ttlMs: DURATIONS.ttl[0] }),

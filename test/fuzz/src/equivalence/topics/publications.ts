@@ -13,6 +13,7 @@ export interface Publication {
   /** The delay and the time to live both end within the round of the publish. */
   readonly delayMs?: number;
   readonly ttlMs?: number;
+  readonly cost?: number;
 }
 
 /** The settings of a subscription. */
