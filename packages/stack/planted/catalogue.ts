@@ -5,6 +5,7 @@ import { PLAIN_LETTERS } from "../src/dead-letters/letter-plan.ts";
 import type { Acknowledgement } from "../src/fan-in/fan-in-plan.ts";
 import { type IncidentPlan, PLAIN_INCIDENT } from "../src/incidents/incident-plan.ts";
 import type { StackPlan } from "../src/run/stack-plan.ts";
+import { PLAIN_TENANTS, type TenantPlan, type TenantRound } from "../src/tenants/tenant-plan.ts";
 import type { WorkloadPlan } from "../src/workload/workload-plan.ts";
 
 /** A bug with the run that exposes it. */
@@ -21,6 +22,7 @@ export interface StackBug extends Bug {
             | "unique"
             | "fanIn"
             | "letters"
+            | "tenants"
             | "importPartitions"
             | "incident"
             | "cacheCap"
@@ -482,7 +484,54 @@ export const STACK_BUGS: readonly StackBug[] = [
     replace: "? mayReturnTo : mayReturnTo",
     tuning: SECURED_LETTERS,
   }),
+  bug("pause-is-confirmed-before-it-applies", "paused-groups", {
+    file: "server/src/broker/queues/group-controls.ts",
+    find: "await this.#apply(context, queue, [{",
+    replace: "void this.#apply(context, queue, [{",
+    tuning: tenants("pause", { partitions: [3] }),
+  }),
+  bug("removed-rate-stays", "resumed-groups", {
+    file: "client/src/admin/group-controls.ts",
+    find: "removeRate: change.rate === null,",
+    replace: "removeRate: false, ...(change.rate === null && { removeInFlight: true }),",
+    tuning: tenants("limits"),
+  }),
+  bug("resume-is-skipped-for-a-group-that-is-not-paused", "resumed-groups", {
+    file: "client/src/admin/group-controls.ts",
+    find: "checkGroupId(target.groupId);",
+    replace:
+      'if (method === "resumeGroup" && !(await admin.describeQueue(target.queue, options)).pausedGroups) return;',
+    tuning: tenants("hold"),
+  }),
+  bug("ensured-override-replaces-the-list", "group-changes", {
+    file: "client/src/admin/ensure-queue.ts",
+    find: "const isMerged =",
+    replace: "const isMerged = false &&",
+    tuning: tenants("limits"),
+  }),
+  bug("retried-cancellation-counts-again", "cancelled-groups", {
+    file: "server/src/broker/message-changes/group-cancellation.ts",
+    find: "requestId: toHex(scanId) };",
+    replace: "requestId: toHex(calls.host.randomBytes(SCAN_ID_BYTES)) };",
+    tuning: tenants("cancel"),
+  }),
+  bug("cancellation-ends-after-one-step", "cancelled-groups", {
+    file: "server/src/broker/message-changes/group-cancellation.ts",
+    find: "next < range.end ?",
+    replace: "false ?",
+    tuning: tenants("cancel", { hasLargeTenant: true }),
+  }),
+  bug("cancellation-ignores-the-group", "cancelled-groups", {
+    file: "server/src/broker/message-changes/group-cancellation.ts",
+    find: '{ kind: "group", key: keyOf(query.groupId) },',
+    replace: "",
+    tuning: tenants("cancel"),
+  }),
 ];
+
+function tenants(round: TenantRound, changes: Partial<TenantPlan> = {}): StackBug["tuning"] {
+  return { senders: [], tenants: { ...PLAIN_TENANTS, rounds: [round], ...changes } };
+}
 
 function fanIn(worker: Acknowledgement): StackBug["tuning"] {
   const plain = { partitions: [1], isFifo: false, killsWorkers: false };

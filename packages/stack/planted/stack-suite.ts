@@ -27,7 +27,7 @@ export const STACK_SUITE: Suite<StackBug, StackPlan> = {
   planOf({ tuning, caughtBy }, seed) {
     if (tuning === undefined) return planOfSeed(seed, { cluster: false });
     const { faults = [], secured = false, flood, unique, importPartitions, ...rest } = tuning;
-    const { incident, cacheCap, fanIn, letters, ...changes } = rest;
+    const { incident, cacheCap, fanIn, letters, tenants, ...changes } = rest;
     const workload = { ...SMALL_WORKLOAD, seed, ...changes };
     const plan = { ...PLAIN_CLUSTER, seed, secured, workload, faults, faultyMs: 2_000 };
     if (incident !== undefined) return withIncident({ ...plan, faultyMs: 1 }, incident);
@@ -37,6 +37,7 @@ export const STACK_SUITE: Suite<StackBug, StackPlan> = {
     if (unique !== undefined) return { ...plan, unique };
     if (fanIn !== undefined) return { ...plan, fanIn };
     if (letters !== undefined) return { ...plan, letters };
+    if (tenants !== undefined) return { ...plan, tenants };
     if (importPartitions !== undefined) return { ...plan, importPartitions };
     return flood === undefined ? plan : withFlood(plan, flood);
   },

@@ -6,6 +6,7 @@ import { CAP_FEATURES } from "../cluster/low-caps.ts";
 import { LETTER_FEATURES, simplerLetters } from "../dead-letters/letter-plan.ts";
 import { FAN_IN_FEATURES, simplerFanIns } from "../fan-in/fan-in-plan.ts";
 import { INCIDENTS, PLAIN_INCIDENT } from "../incidents/incident-plan.ts";
+import { simplerTenants, TENANT_FEATURES } from "../tenants/tenant-plan.ts";
 import { FEATURES, PLAIN_WORKLOAD, type WorkloadPlan } from "../workload/workload-plan.ts";
 import {
   planOfSeed,
@@ -18,6 +19,7 @@ import {
   withLowCaps,
   withRenewalThreads,
   withTeardowns,
+  withTenants,
   withUniqueJobs,
 } from "./stack-plan.ts";
 import { runStack } from "./stack-run.ts";
@@ -35,6 +37,7 @@ const ADDITIONS: readonly ((plan: StackPlan) => StackPlan)[] = [
   withUniqueJobs,
   withCorrectedImports,
   withLetters,
+  withTenants,
   withRenewalThreads,
   withIncident,
 ];
@@ -58,6 +61,8 @@ export const STACK_SIMULATOR: Simulator<StackPlan> = {
       fanIn ? [plan, ...simplerFanIns(fanIn).map((each) => ({ ...plan, fanIn: each }))] : [],
     ({ letters, ...plan }) =>
       letters ? [plan, ...simplerLetters(letters).map((each) => ({ ...plan, letters: each }))] : [],
+    ({ tenants, ...plan }) =>
+      tenants ? [plan, ...simplerTenants(tenants).map((each) => ({ ...plan, tenants: each }))] : [],
     ({ importPartitions, ...plan }) => (importPartitions === undefined ? [] : [plan]),
     ({ hasTeardowns, ...plan }) => (hasTeardowns === undefined ? [] : [plan]),
     ({ cacheCap, ...plan }) => (cacheCap === undefined ? [] : [plan]),
@@ -69,6 +74,7 @@ export const STACK_SIMULATOR: Simulator<StackPlan> = {
     ...UNIQUE_FEATURES,
     ...FAN_IN_FEATURES,
     ...LETTER_FEATURES,
+    ...TENANT_FEATURES,
     ...INCIDENTS,
     ...CAP_FEATURES,
     ...["bystander", "memoryFlood", "diskFlood", "refusedSends", "clientRefusals"],

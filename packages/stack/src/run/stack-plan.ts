@@ -13,6 +13,7 @@ import type {
 import { drawLetters, type LetterPlan } from "../dead-letters/letter-plan.ts";
 import { batchBytesOf, drawFanIn, type FanInPlan } from "../fan-in/fan-in-plan.ts";
 import { drawIncident, type IncidentPlan } from "../incidents/incident-plan.ts";
+import { drawTenants, type TenantPlan } from "../tenants/tenant-plan.ts";
 import type { KeyChange } from "../workload/access-keys.ts";
 import type { WorkerAction } from "../workload/job-workload.ts";
 import { allowsPartitions, drawWorkload, type WorkloadPlan } from "../workload/workload-plan.ts";
@@ -53,6 +54,7 @@ export interface StackPlan extends ClusterPlan {
   readonly unique?: UniquePlan;
   readonly fanIn?: FanInPlan;
   readonly letters?: LetterPlan;
+  readonly tenants?: TenantPlan;
   /** The number of partitions of a queue whose imports are purged and corrected. */
   readonly importPartitions?: number;
   /** Whether an operator keeps removing topics and dead-letter queues that are in use. */
@@ -176,6 +178,12 @@ export function withLetters(plan: StackPlan): StackPlan {
   if (plan.seed % 10 !== 9) return plan;
   const secured = plan.secured || plan.seed % 50 === 49;
   return { ...plan, secured, letters: drawLetters(plan.seed) };
+}
+
+/** Adds the tenant application to a fifth of the seeds, which have no parents and enough memory to keep every hold. */
+export function withTenants(plan: StackPlan): StackPlan {
+  if (plan.seed % 10 !== 6 && plan.seed % 10 !== 7) return plan;
+  return { ...plan, tenants: drawTenants(plan.seed) };
 }
 
 /** Adds the corrected imports to some even seeds, whose nodes have enough memory to keep every key. */

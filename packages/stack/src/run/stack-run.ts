@@ -15,6 +15,8 @@ import { FanInApplication } from "../fan-in/fan-in-application.ts";
 import { FanInContext } from "../fan-in/fan-in-context.ts";
 import { runIncident } from "../incidents/run-incident.ts";
 import { PATIENT_WAITS } from "../incidents/sustained-overload.ts";
+import { TenantApplication } from "../tenants/tenant-application.ts";
+import { TenantContext } from "../tenants/tenant-context.ts";
 import { changeKey, setUpKeys } from "../workload/access-keys.ts";
 import { awsPortsOf } from "../workload/aws-ports.ts";
 import { JobWorkload } from "../workload/job-workload.ts";
@@ -106,12 +108,15 @@ class StackRun {
     if (bystander !== undefined) await bystander.start();
     const uniqueJobs = unique && new UniqueJobs(stack, load.findings, seed);
     if (unique !== undefined) await uniqueJobs?.start(unique);
-    const { fanIn, letters } = this.#plan;
+    const { fanIn, letters, tenants } = this.#plan;
     const parents =
       fanIn && new FanInApplication(new FanInContext(stack, fanIn, load.findings, seed));
     if (parents !== undefined) await parents.start();
     const operator = letters && new LetterApplication(stack, letters, load.findings, seed);
     if (operator !== undefined) await operator.start();
+    const tenantApplication =
+      tenants && new TenantApplication(new TenantContext(stack, tenants, load.findings, seed));
+    if (tenantApplication !== undefined) await tenantApplication.start();
     await load.start();
     void this.#tap.watchNodes();
     const { importPartitions: partitions } = this.#plan;
@@ -121,6 +126,7 @@ class StackRun {
       partitions && runCorrectedImports(stack, load.findings, { partitions, isRunning });
     const teardowns = this.#plan.hasTeardowns && runTeardowns(stack, load.findings, isRunning);
     const operating = operator?.run(isRunning);
+    const tenantRounds = tenantApplication?.run(isRunning);
     const checking = this.#plan.checksHolders === true ? load.checkHolders() : undefined;
     for (const fault of faults) if (fault.atMs < faultyMs) void this.#inject(load, fault);
     await stack.sleep(faultyMs);
@@ -131,6 +137,7 @@ class StackRun {
     await stack.until(() => stack.nowMs >= this.#refusedUntilMs);
     await stack.heal();
     const drains = [load.drain(DRAIN_MS), uniqueJobs?.drain(), parents?.drain()];
+    drains.push(tenantRounds?.then(() => tenantApplication?.drain()));
     await Promise.all([...drains, checking, imports, teardowns, operating]);
     if (flood !== undefined) await runFlood(stack, flood, load.findings);
     await bystander?.stop();
