@@ -51,6 +51,23 @@ describe.each(QUEUE_KINDS)("a %s queue", (kind) => {
     await kq.advance(1_500);
     expect(runs.toSorted()).toEqual(["a", "a", "b"]);
   });
+
+  test.each([
+    ["frees the job that has postponed itself with the hold", undefined, 2],
+    ["leaves a longer delay in force", 7_200_000, 1],
+  ])("a resume of the group %s", async (_, delayMs, expectedRuns) => {
+    const { kq, client, queue, send } = await startKindOfQueue(kind, 1);
+    let runs = 0;
+    queue.work(() => {
+      if (++runs === 1) throw new Postpone({ delayMs, holdGroupMs: 3_600_000 });
+    });
+    await send("a");
+    await kq.advance(1_000);
+    expect(runs).toBe(1);
+    await client.resumeGroup(queue.name, "g");
+    await kq.advance(1_000);
+    expect(runs).toBe(expectedRuns);
+  });
 });
 
 test.each([

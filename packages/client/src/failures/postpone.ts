@@ -20,7 +20,7 @@ import { RETRY_OPTIONS, type RetryLaterOptions, wholeMs } from "./retry-later.ts
  */
 export class Postpone extends Error {
   override readonly name = "Postpone";
-  /** How long the message waits. It waits at least `holdGroupMs`, even if it has no group. */
+  /** How long the message waits. It waits at least `holdGroupMs`, even if it has no group, unless its group is resumed. */
   readonly delayMs: number;
   readonly holdGroupMs: number | undefined;
 

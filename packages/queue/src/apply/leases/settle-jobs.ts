@@ -151,13 +151,15 @@ function release(core: Core, queue: QueueState, lease: JobRelease): number {
 function postpone(core: Core, message: Located, { ms, holdGroupMs, batchCap }: JobRelease): number {
   const { page, position } = message;
   raiseLevelFor(core, "canPostpone");
-  holdGroupOf(core, message, holdGroupMs);
+  const isHeld = holdGroupOf(core, message, holdGroupMs);
   detach(core, page, position);
   uncountRun(core, page, position);
   restartRetention(core, message, core.now + ms);
   if (batchCap !== undefined) storeBatchCap(core, message, batchCap);
   else if (core.rules.countsPostponements) countPostponement(message);
-  const isDelayed = retryAfter(core, page, position, ms);
+  // A delay of its own would outlast a resume of the group, and at the head of a FIFO group would block all of it.
+  const waitsForHold = isHeld && ms === holdGroupMs && core.rules.postponesBehindHold;
+  const isDelayed = retryAfter(core, page, position, waitsForHold ? 0 : ms);
   // The receive count may be 0 again, so a change of the queue's delay would take this for the initial delay.
   if (isDelayed && page.queue.fifo !== undefined) page.setFlag(position, FLAG_BACKOFF);
   return SETTLED.ok;
@@ -173,7 +175,8 @@ function storeBatchCap(core: Core, { page, position }: Located, batchCap: number
   core.chain.mix(batchCap);
 }
 
-function holdGroupOf(core: Core, { page, position }: Located, ms: number): void {
+/** Returns whether the hold has been stored. */
+function holdGroupOf(core: Core, { page, position }: Located, ms: number): boolean {
   const group = page.group(position);
-  if (ms > 0 && group > 0) holdGroup(core, page.queue, group, core.now + ms);
+  return ms > 0 && group > 0 && holdGroup(core, page.queue, group, core.now + ms);
 }
