@@ -5,6 +5,7 @@ import {
   KQueueyError,
   type MessageHandler,
   type WantedQueueAttributes,
+  type WorkOptions,
 } from "@kqueuey/client";
 import type { StackCluster } from "../../src/cluster/stack-cluster.ts";
 import { type JobKind, type JobRun, JobTracker } from "./job-tracker.ts";
@@ -58,7 +59,7 @@ export function workFor(durationMs: number, errorText = "the job failed"): Handl
   };
 }
 
-/** The processes of one program. Clients and workers have their default settings. */
+/** The processes of one program. Clients and workers have their default settings, apart from a concurrency. */
 export class Application {
   readonly stack: StackCluster;
   readonly jobs: JobTracker;
@@ -118,7 +119,11 @@ export class Application {
   }
 
   /** Starts a supervised process with one worker, and returns the first such process. */
-  startWorker(queue: string, handler: Handler): WorkerProcess {
+  startWorker(
+    queue: string,
+    handler: Handler,
+    options: Pick<WorkOptions, "concurrency"> = {},
+  ): WorkerProcess {
     this.#workers += 1;
     const app = this.stack.spawn(`worker ${this.#workers}`, { hasRenewalThread: true });
     const client = app.client();
@@ -129,14 +134,16 @@ export class Application {
         if (app.isDead) return;
         app.kill();
         this.restarts += 1;
-        void this.stack.sleep(RESTART_DELAY_MS).then(() => this.startWorker(queue, handler));
+        void this.stack
+          .sleep(RESTART_DELAY_MS)
+          .then(() => this.startWorker(queue, handler, options));
       },
     };
     client.queue(queue).work(
       (message, context) =>
         handler({ job: this.jobs.start(message.text), worker, message, context }),
       // The default would log every intended failure.
-      { onError: () => undefined },
+      { onError: () => undefined, ...options },
     );
     return worker;
   }

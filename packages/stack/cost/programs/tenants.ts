@@ -1,11 +1,12 @@
 /** The programs whose message groups are tenants. Tenants take turns, so jobs do not leave in the order of the log. */
 import { assert } from "@kqueuey/base";
+import { batchHandler } from "@kqueuey/client";
 import { queueUrl } from "../../src/workload/aws-ports.ts";
 import { CLUSTER, MIB } from "../cluster.ts";
-import type { Application, NewJob } from "./application.ts";
+import { type Application, type Handler, type NewJob, workFor } from "./application.ts";
 import type { Program } from "./measure-program.ts";
 
-const SQS_JOB_MS = 100;
+const JOB_MS = 100;
 const SQS_BACKOFF_SECONDS = 900;
 
 /** Draining a backlog must not raise the memory use so far that sends are refused. */
@@ -23,7 +24,7 @@ export const TENANTS_ON_DISK: Program = {
   run: (app) => drainTenants(app, { tenants: 1_000, jobsPerTenant: 20, bodyBytes: 1_000 }),
 };
 
-/** The failed jobs stay in flight and make their tenant noisy, so its healthy jobs wait behind the newer backlog. */
+/** The failed jobs stay in flight and make their tenant wait, but not for the whole of the newer backlog. */
 export const FAILING_TENANT: Program = {
   description:
     "an SQS consumer backs off from five failing jobs of one tenant, beside another's backlog",
@@ -36,6 +37,88 @@ export const FAILING_TENANT: Program = {
     void consumeThroughSqs(app, "jobs");
   },
 };
+
+/** The failed jobs must not hold back the other jobs without a group, whose senders have nothing to do with them. */
+export const FAILING_UNGROUPED: Program = {
+  description:
+    "an SQS consumer backs off from 30 failing jobs without a group, beside a tenant's backlog",
+  cluster: { nodes: 1 },
+  async run(app) {
+    await app.createQueue("jobs");
+    await app.sendBatch("jobs", 30, { kind: "failing" });
+    await app.sendBatch("jobs", 3, { kind: "healthy" });
+    await app.sendBatch("jobs", 60, { kind: "bulk", groupId: "large" });
+    void consumeThroughSqs(app, "jobs");
+  },
+};
+
+/** With equal turns, the slow jobs would occupy every handler until their backlogs end after four minutes. */
+export const SLOW_TENANTS: Program = {
+  description: "a worker runs a tenant's jobs beside the backlogs of two that are 100 times slower",
+  cluster: { nodes: 1 },
+  async run(app) {
+    await app.createQueue("jobs");
+    for (const groupId of ["slow", "sluggish"])
+      await app.sendBatch("jobs", 120, { kind: "bulk", groupId });
+    await app.sendBatch("jobs", 100, { groupId: "fast" });
+    app.startWorker("jobs", workByKind({ healthyMs: JOB_MS, bulkMs: 100 * JOB_MS }));
+  },
+};
+
+/** Both tenants hold hundreds of leases, so both have long waits. */
+export const WIDE_WORKER: Program = {
+  description: "a worker with 1,000 handlers runs a tenant's jobs beside a slower tenant's backlog",
+  cluster: { nodes: 1 },
+  async run(app) {
+    await app.createQueue("jobs");
+    await app.sendBatch("jobs", 2_000, { kind: "bulk", groupId: "slow" });
+    await app.sendBatch("jobs", 1_500, { groupId: "fast" });
+    app.startWorker("jobs", workByKind({ healthyMs: 1_000, bulkMs: 10_000 }), {
+      concurrency: 1_000,
+    });
+  },
+};
+
+/** One receive gives a tenant many leases, which must not make it wait for the jobs without a group. */
+export const BATCHED_TENANTS: Program = {
+  description: "a batch handler runs a tenant's jobs beside an older backlog without groups",
+  cluster: { nodes: 1 },
+  async run(app) {
+    await app.createQueue("jobs");
+    await app.sendBatch("jobs", 1_500, { kind: "bulk" });
+    await app.sendBatch("jobs", 300, { groupId: "small" });
+    const worker = app.stack.spawn("worker");
+    const handler = batchHandler(
+      async (messages) => {
+        const jobs = messages.map(({ text }) => app.jobs.start(text));
+        await worker.sleep(1_000);
+        for (const job of jobs) job.finish();
+      },
+      { maxMessages: 100 },
+    );
+    worker.client().queue("jobs").work(handler, { concurrency: 1 });
+  },
+};
+
+/** The tenant's new jobs must wait neither for those leases to expire nor for the other tenant's backlog. */
+export const ABANDONED_LEASES: Program = {
+  description:
+    "a worker has died with 1,000 leases of a tenant, which sends more jobs behind another's backlog",
+  cluster: { nodes: 1 },
+  async run(app) {
+    await app.createQueue("jobs");
+    await app.sendBatch("jobs", 1_000, { kind: "bulk", groupId: "unlucky" });
+    const leased = await app.client.queue("jobs").receive({ maxMessages: 1_000 });
+    assert(leased.length === 1_000, `the receive returned only ${leased.length} messages`);
+    await app.sendBatch("jobs", 1_500, { kind: "bulk", groupId: "large" });
+    await app.sendBatch("jobs", 10, { groupId: "unlucky" });
+    app.startWorker("jobs", workFor(JOB_MS));
+  },
+};
+
+function workByKind({ healthyMs, bulkMs }: { healthyMs: number; bulkMs: number }): Handler {
+  return (delivery) => workFor(delivery.job.kind === "bulk" ? bulkMs : healthyMs)(delivery);
+}
 
 interface Backlog extends Pick<NewJob, "bodyBytes"> {
   readonly tenants: number;
@@ -68,7 +151,7 @@ async function consumeThroughSqs(app: Application, queue: string): Promise<never
     );
     for (const { Body, ReceiptHandle } of Messages) {
       const job = app.jobs.start(Body);
-      await consumer.sleep(SQS_JOB_MS);
+      await consumer.sleep(JOB_MS);
       if (job.kind === "failing") {
         const backoff = { ReceiptHandle, VisibilityTimeout: SQS_BACKOFF_SECONDS };
         await call("ChangeMessageVisibility", backoff);
