@@ -12,18 +12,10 @@
  * the leases of ungrouped messages cost nothing here, and it does not matter whether `queue.fair` exists.
  */
 
+import { BUSY_PERCENT, UNGROUPED_WAIT_MAX, WAIT_MAX, WAIT_PER_LEASE } from "../../format/limits.ts";
 import type { Core } from "../../state/core.ts";
 import type { FairState } from "../../state/order/fair-state.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
-
-/** A message group is busy, and waits for its turn, if it has more than this percentage of the in-flight messages. */
-export const BUSY_PERCENT = 10;
-/** How many deliveries a busy message group lets pass for each message that it has in flight. */
-export const WAIT_PER_LEASE = 2;
-/** The maximum number of deliveries that a busy message group lets pass. */
-export const WAIT_MAX = 400;
-/** The maximum number of deliveries that the messages without a group let pass. */
-export const UNGROUPED_WAIT_MAX = 4;
 
 /** The waits by tenant, where 0 stands for the ungrouped messages. An absent tenant does not wait. */
 export type Waits = ReadonlyMap<number, number>;

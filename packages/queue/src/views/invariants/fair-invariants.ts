@@ -9,8 +9,8 @@ import {
   priorityOf,
   turnOf,
 } from "../../apply/order/fair.ts";
-import { UNGROUPED_WAIT_MAX, waitFor } from "../../apply/order/turn-waits.ts";
-import { FAIR_PERCENT } from "../../format/limits.ts";
+import { waitFor } from "../../apply/order/turn-waits.ts";
+import { FAIR_PERCENT, UNGROUPED_WAIT_MAX } from "../../format/limits.ts";
 import { PRIORITIES } from "../../format/messages/message-options.ts";
 import type { Core } from "../../state/core.ts";
 import type { FairState } from "../../state/order/fair-state.ts";
