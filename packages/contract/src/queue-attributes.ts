@@ -169,7 +169,8 @@ export const QUEUE_ATTRIBUTES: { readonly [Name in AttributeName]: AttributeRow<
     yaml: "fairness",
     flags: ["--fairness-in-flight-min", "--fairness-in-flight-percent"],
     label: "Fairness",
-    description: "When a message group counts as noisy, so that other groups are served first.",
+    description:
+      "When a message group counts as noisy in the statistics that correspond to those of Amazon SQS. It does not change the order of delivery.",
   },
   partitions: {
     type: "count",

@@ -33,8 +33,8 @@ export interface QueueAttributes extends JobAttributes {
 }
 
 /**
- * Defines when a message group of a standard queue counts as noisy. Messages of other groups are then delivered first.
- * A group must reach both thresholds.
+ * Defines when a message group of a standard queue counts as noisy in `noisyGroups` and `availableQuiet`, which
+ * correspond to metrics of Amazon SQS. A group must reach both thresholds. They do not change the order of delivery.
  */
 export interface Fairness {
   /** The group has at least this many messages in flight, from 1 to 1,000,000. */

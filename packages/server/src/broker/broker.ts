@@ -46,8 +46,8 @@ export interface QueueAttributes extends ScalarValues<BasicScalar> {
       }
     | undefined;
   /**
-   * Standard queues only: the thresholds at which a message group counts as noisy and is served after other groups. By
-   * default a noisy group has at least 30 in-flight messages and more than 10 % of all in-flight messages.
+   * Standard queues only: the thresholds at which a message group counts as noisy in the statistics. By
+   * default a noisy group has at least 5 in-flight messages and more than 10 % of all in-flight messages.
    */
   readonly fairness:
     | {

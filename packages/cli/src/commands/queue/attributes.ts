@@ -52,12 +52,12 @@ export function addAttributeOptions(command: Command): Command {
     )
     .option(
       "--fairness-in-flight-min <n>",
-      "in-flight messages from which a message group can count as noisy: 1 to 1000000",
+      "for statistics only: in-flight messages from which a message group can count as noisy: 1 to 1000000",
       countParser(1, 1_000_000),
     )
     .option(
       "--fairness-in-flight-percent <n>",
-      "share of all in-flight messages that a noisy group exceeds: 1 to 100; at 100, none is noisy",
+      "for statistics only: share of all in-flight messages that a noisy group exceeds: 1 to 100",
       countParser(1, 100),
     )
     .addOption(scalarOption(PARTITIONS_ATTRIBUTE));
@@ -74,8 +74,8 @@ function deadLetterOf(options: AttributeOptions): DeadLetterPolicy | undefined {
 }
 
 /**
- * Returns the fairness thresholds of the options, if any. A message group that exceeds both thresholds is "noisy", and
- * other groups are served before it. Throws if only one of the two options is given.
+ * Returns the fairness thresholds of the options, if any. A message group that exceeds both thresholds counts as "noisy" in
+ * the statistics. Throws if only one of the two options is given.
  */
 function fairnessOf(options: AttributeOptions): Fairness | undefined {
   const { fairnessInFlightMin: inFlightMin, fairnessInFlightPercent: inFlightPercent } = options;

@@ -1,7 +1,7 @@
 /** Tests `explain`: counting the messages ahead, the in-flight limit, and finding moved messages by id. */
 import { groupId, must, NODE_CAPS } from "@kqueuey/base";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { Driver } from "../../../test/driver.ts";
+import { Driver, driverAtLevel } from "../../../test/driver.ts";
 import { leasesOf, send } from "../../../test/fixtures.ts";
 import { arriving, deliver } from "../../../test/transfer-commands.ts";
 import {
@@ -56,30 +56,41 @@ test.each<[string, (n: number) => string]>([
   },
 );
 
-test("the number of messages ahead matches the delivery order when a group is noisy", () => {
-  const driver = new Driver();
-  const fairness = { inFlightMin: 2, inFlightPercent: 50 };
-  driver.run([
-    { op: "init", secret: 1 },
-    { op: "create", queue: QUEUE, attributes: { fairness } },
-    send(QUEUE, 20, { group: "noisy" }),
-    { op: "receive", queue: QUEUE, limit: 4 },
-    { op: "release", queue: QUEUE, leases: [[1, 1, 0]] },
-    send(QUEUE, 3, { group: "quiet" }),
-    // These fill whole pages with ungrouped messages.
-    send(QUEUE, 600),
-    send(QUEUE, 2, { group: "noisy" }),
-  ]);
-  const { machine } = driver;
-  const secret = must(machine.secret, "a secret");
-  const next = machine.peek(QUEUE, { order: "next", after: 0, limit: 1_000 })?.messages ?? [];
-  expect(next.length).toBe(622);
-  expect(next[0]?.sequence).toBe(24);
-  const ahead = next.map(
-    (message) => machine.explain(QUEUE, idOf(secret, message.sequence))?.ahead,
-  );
-  expect(ahead).toEqual(next.map((_, index) => index));
-});
+test.each([10, 11])(
+  "at level %d, the number of messages ahead matches the delivery order beside a busy group",
+  (level) => {
+    const driver = driverAtLevel(level);
+    const fairness = { inFlightMin: 2, inFlightPercent: 50 };
+    driver.run([
+      { op: "init", secret: 1 },
+      { op: "create", queue: QUEUE, attributes: { fairness } },
+      send(QUEUE, 20, { group: "noisy" }),
+      { op: "receive", queue: QUEUE, limit: 4 },
+      { op: "release", queue: QUEUE, leases: [[1, 1, 0]] },
+      send(QUEUE, 3, { group: "quiet" }),
+      // These fill whole pages with ungrouped messages.
+      send(QUEUE, 600),
+      send(QUEUE, 2, { group: "noisy" }),
+    ]);
+    const { machine } = driver;
+    const secret = must(machine.secret, "a secret");
+    const next = machine.peek(QUEUE, { order: "next", after: 0, limit: 1_000 })?.messages ?? [];
+    expect(next.length).toBe(622);
+    expect(next[0]?.sequence).toBe(24);
+    const ahead = next.map(
+      (message) => machine.explain(QUEUE, idOf(secret, message.sequence))?.ahead,
+    );
+    expect(ahead).toEqual(next.map((_, index) => index));
+    const { isNoisy, isAheadEstimated = false } = must(
+      machine.explain(QUEUE, idOf(secret, 20)),
+      "a view",
+    );
+    expect({ isNoisy, isAheadEstimated }).toEqual({
+      isNoisy: level === 10,
+      isAheadEstimated: level === 11,
+    });
+  },
+);
 
 test("a lookup that omits the order does not count the messages ahead", () => {
   const driver = new Driver();

@@ -64,6 +64,7 @@ describe("buildExplanation", () => {
       "limited: group acme has reached its rate limit, which allows no delivery for 5 s more",
       "limited: group acme has reached its limit of messages in flight: deliveries continue when a worker finishes one",
       "limited: a worker has put group acme on hold for 5 s more",
+      "limited: group acme is paused: deliveries continue after `kqueuey group resume`",
       "slot: slot sync has another message in flight: this one is delivered after that one has ended",
       "delayed: delayed for 1 min more before its next attempt; last error: HTTP 500",
       "dead_letter: dead-lettered to dead because its time to live ended",
@@ -103,6 +104,7 @@ describe("buildExplanation", () => {
       textOf({ isNoisy: true, ahead: 3 }, { groupId: "a" }),
       textOf({ ahead: 1 }),
       textOf({ ahead: 1_234 }),
+      textOf({ ahead: 12, isAheadEstimated: true }),
       textOf({ ahead: 1, isAheadInGroups: true }),
       textOf({ ahead: 2, isAheadInGroups: true }),
     ]).toEqual([
@@ -113,6 +115,7 @@ describe("buildExplanation", () => {
       "behind: available, but group a has many messages in flight: messages of other groups come first",
       "behind: available: another message comes first",
       "behind: available: 1,234 other messages come first",
+      "behind: available: about 12 other messages come first",
       "behind: available: another group comes first",
       "behind: available: 2 other groups come first",
     ]);

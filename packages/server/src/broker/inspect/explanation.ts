@@ -41,6 +41,7 @@ export interface ExplanationFacts {
   readonly pausedForMs: number | undefined;
   readonly ahead: number;
   readonly isAheadInGroups: boolean;
+  readonly isAheadEstimated?: boolean;
   readonly isNoisy: boolean;
   readonly isFull: boolean;
   /** Why the message no longer exists, if the leader knows. */
@@ -325,8 +326,9 @@ function describePostponements({
 /** The leader may stop counting from this number on. */
 const EXACT_AHEAD_END = 10_000;
 
-function formatAhead({ ahead, isAheadInGroups }: ExplanationFacts): string {
-  const count = `${ahead < EXACT_AHEAD_END ? "" : "at least "}${ahead.toLocaleString("en-US")}`;
+function formatAhead({ ahead, isAheadInGroups, isAheadEstimated }: ExplanationFacts): string {
+  const precision = isAheadEstimated === true ? "about " : "";
+  const count = `${ahead < EXACT_AHEAD_END ? precision : "at least "}${ahead.toLocaleString("en-US")}`;
   if (isAheadInGroups) return ahead === 1 ? "another group comes" : `${count} other groups come`;
   return ahead === 1 ? "another message comes" : `${count} other messages come`;
 }

@@ -100,7 +100,7 @@ const SENDING: readonly Behaviour[] = [
     behaviour:
       "a group of a standard queue has at least 30 messages in flight and more than 10 % of all those in flight (fair queues)",
     service: "quiet groups are served first; recent processing time also counts",
-    ours: "groups always take turns, and quiet groups are served first from 5 messages in flight, based only on the in-flight counts. Both thresholds can be set with the native API or `kqueuey queue set`; SQS has no attribute for them",
+    ours: "groups always take turns. A group with more than 10 % of the messages in flight lets up to two deliveries pass for each of them, so it is slowed down but never starved. Processing time does not count",
     test: async (sqs) => {
       await sqs.createQueue("q");
       const send = async (group: string): Promise<void> => {
@@ -117,7 +117,7 @@ const SENDING: readonly Behaviour[] = [
       for (let i = 0; i < 10; i++) await send("noisy");
       for (let i = 0; i < 7; i++) await send("quiet");
       const turns = Array.from({ length: 4 }, () => ["noisy", "quiet"]).flat();
-      // The tenth delivery would take the oldest message, but its group has 5 in flight by then.
+      // The tenth delivery would take the oldest message, but its group is waiting for its turn by then.
       for (const MessageGroupId of [...turns, "noisy", "quiet"])
         assert.deepEqual(await next(), { MessageGroupId });
     },

@@ -111,8 +111,8 @@ export const QueueAttributesSchema: GenMessage<QueueAttributes> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_queue, 1);
 
 /**
- * A message group of a standard queue is noisy while its in-flight messages reach both thresholds. Messages of other
- * groups are then delivered first.
+ * A message group of a standard queue is noisy while its in-flight messages reach both thresholds. That affects only
+ * `noisy_groups` and `available_quiet`, and not the order of delivery.
  *
  * @generated from message kqueuey.v1.Fairness
  */
