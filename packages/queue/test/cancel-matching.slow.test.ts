@@ -109,7 +109,7 @@ test("a step examines 32,768 messages", () => {
 });
 
 test("delayed messages, waiting parents and successors in slots are cancelled, and a lease only on request", () => {
-  const driver = new ScanDriver({ maxLength: 4 });
+  const driver = new ScanDriver({});
   const job = { group: "acme", keepResultMs: HOUR };
   driver.send({ ...job, slot: "s" });
   driver.leaseOne();

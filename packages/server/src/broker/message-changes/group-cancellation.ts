@@ -130,7 +130,7 @@ async function openCursor(call: Call): Promise<ScanCursor> {
   return parsed;
 }
 
-/** The pass includes the partitions that are empty now, because an earlier attempt of the call may have emptied them. */
+/** The pass includes empty partitions, because an earlier attempt of the call may have emptied them. */
 async function openPass(call: Call, scanned: CatalogueEntry): Promise<ScanPass> {
   const { calls, context, catalogue, queue, access } = call;
   const holders = holdersOf(scanned);
