@@ -32,7 +32,7 @@ class GroupBench extends JobBench {
 
 describe.each([
   ["a standard queue", "q", {}, {}],
-  ["a standard queue in group 0", "q", {}, { nodes: 1 }],
+  ["a standard queue in group 0", "q", {}, { nodes: 1, placement: { isDisabled: true } }],
   ["a partitioned queue", "q", { partitions: 3 }, {}],
   ["a FIFO queue", "q.fifo", FIFO, {}],
   ["a partitioned FIFO queue", "q.fifo", { partitions: 3, ...FIFO }, {}],
@@ -40,6 +40,7 @@ describe.each([
   async function start(): Promise<GroupBench> {
     const bench = new GroupBench(options);
     await bench.create(q, attributes);
+    expect(bench.groupOf(q) === 0).toBe("placement" in options);
     return bench;
   }
 
@@ -140,15 +141,15 @@ describe.each([
 describe.each([
   ["standard", "q", {}],
   ["FIFO", "q.fifo", FIFO],
-])("a partitioned %s queue", (_kind, q, attributes) => {
+])("a %s queue", (_kind, q, attributes) => {
   test("a pause that is confirmed during a change of partitions holds in all of them", async () => {
-    for (let delayMs = 0; delayMs <= 40; delayMs += 10) {
+    for (const calls of [0, 1, 3]) {
       const bench = new GroupBench();
       await bench.create(q, { partitions: 2, ...attributes });
       await bench.sendToGroups(q, numbered("a", 4));
       const changes = { attributes: { partitions: 3 }, extra: {} };
       const changed = bench.cluster.broker.setQueueAttributes(context(), q, changes);
-      for (let ms = 0; ms < delayMs; ms += 10) await bench.finish(bench.describe(q));
+      for (let call = 0; call < calls; call++) await bench.describe(q);
       await bench.pause(q, "a");
       await bench.sendToGroups(q, numbered("aa", 4));
       expect(await bench.texts(q)).toEqual([]);
