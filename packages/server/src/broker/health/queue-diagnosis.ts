@@ -353,7 +353,7 @@ function checkLimit(evidence: Evidence): Verdict {
     facts: describeBacklog(evidence),
     next:
       limitedBy === "group"
-        ? `a hold ends by itself; see what a job waits for, and for how long: kqueuey message explain ${queue} ID`
+        ? `a hold ends by itself; see which groups wait, and for how long: kqueuey group list ${queue}`
         : `if that is not intended, change the limit: kqueuey queue set ${queue} --help`,
     isExpected: true,
   };
