@@ -121,7 +121,7 @@ interface LimitFieldsProps {
 export function LimitFields({ name, limit }: LimitFieldsProps): ReactNode {
   const { rate, burst, inFlight } = textsOf(limit);
   return (
-    <div className="form__row">
+    <div className="form__row form__row--wide">
       <Field label="Rate">
         <input name={`${name}-rate`} defaultValue={rate} spellCheck={false} autoComplete="off" />
       </Field>

@@ -31,6 +31,13 @@ test("the job options that the user entered are read in milliseconds", () => {
   });
 });
 
+test("an edited message keeps its cost", () => {
+  const description = create(DescribeQueueResponseSchema, { queue: "jobs" });
+  const message = create(NewMessageSchema, { job: { cost: 12_000 } });
+  const form = submittedForm(JobOptionFields, { description, message });
+  expect(jobOptionsIn(form, message)).toEqual({ job: { cost: 12_000 } });
+});
+
 test("invalid job options are rejected with the reason", () => {
   expect(jobOptionsIn(formWith({ "max-delay": "5" }))).toBe("A maximum postponement needs a slot.");
   expect(jobOptionsIn(formWith({ "keep-result": "2", "keep-result-unit": "d" }))).toContain(

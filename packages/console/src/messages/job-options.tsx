@@ -9,12 +9,20 @@ import {
 } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { whyUnavailable } from "../attributes/availability.ts";
-import { Check, Duration, Field, optionalDurationIn, textIn } from "../components/form.tsx";
+import {
+  Check,
+  Duration,
+  Field,
+  optionalDurationIn,
+  textIn,
+  wholeNumberOf,
+} from "../components/form.tsx";
 
 /** The job options that the form sets. */
 export interface NewJobOptions {
   readonly priority?: string;
   readonly ttlMs?: number;
+  readonly cost?: number;
   readonly slot?: string;
   readonly uniqueSlot?: string;
   readonly maxDelayMs?: number;
@@ -72,6 +80,9 @@ function Fields({ description, message }: JobOptionFieldsProps): ReactNode {
       <Field label="Time to live" hint="The message expires this long after it becomes available.">
         <Duration name="ttl" ms={job?.ttlMs || undefined} />
       </Field>
+      <Field label="Cost" hint="What each delivery takes from a rate in costs.">
+        <input name="cost" inputMode="numeric" placeholder="1" defaultValue={job?.cost} />
+      </Field>
       <Field label="Slot" hint={slot ?? "The message replaces the waiting message of this slot."}>
         <input
           name="slot"
@@ -124,6 +135,9 @@ export function jobOptionsIn(
     if (typeof ms === "string") return ms;
     if (ms !== undefined) job[option] = ms;
   }
+  const cost = wholeNumberOf(textIn(form, "cost"), "The cost", JOB_LIMITS.cost);
+  if (typeof cost === "string") return cost;
+  if (cost !== undefined) job.cost = cost;
   const priority = textIn(form, "priority");
   if (priority !== "" && priority !== "normal") job.priority = priority;
   const slot = idIn(form, "slot", before?.job?.uniqueSlot || before?.job?.slot);

@@ -6,13 +6,14 @@ import { errorToastOf } from "../../api/problem.ts";
 import { ConfirmByName } from "../../components/confirm-by-name.tsx";
 import { Check } from "../../components/form.tsx";
 import type { BulkReport } from "../../messages/bulk-change.ts";
-import { plural } from "../../text/format.ts";
+import { count, plural } from "../../text/format.ts";
 import { groupLabel } from "./group-label.ts";
 import type { GroupDialogProps } from "./group-limit-dialog.tsx";
 
 /** Asks for the group's name, cancels its messages, and reports what was cancelled and what was left. */
 export function CancelGroup(props: GroupDialogProps): ReactNode {
-  const { description, groupId, onClose, onChange } = props;
+  const { description, group, onClose, onChange } = props;
+  const { groupId, messages, inFlight } = group;
   const toasts = Toast.useToastManager();
   const label = groupLabel(groupId);
   return (
@@ -21,7 +22,7 @@ export function CancelGroup(props: GroupDialogProps): ReactNode {
       onClose={onClose}
       name={label}
       title={`Cancel the messages of group ${label}`}
-      text={`All available and delayed messages of this group in ${description.queue} are removed, and cannot be restored. The group can still get new messages.`}
+      text={`The group has a backlog of ${plural(messages - inFlight, "message")} in ${description.queue}, and ${count(inFlight)} in flight. Its backlog is removed, including what has arrived since this count, and cannot be restored.`}
       action="Cancel messages"
       cancelLabel="Keep"
       onConfirm={async (form) => {

@@ -1,6 +1,6 @@
 /** The dialog that changes the limit of one message group. */
 import { Toast } from "@base-ui/react/toast";
-import type { DescribeQueueResponse } from "@kqueuey/contract";
+import type { DescribeQueueResponse, MessageGroup } from "@kqueuey/contract";
 import type { ReactNode } from "react";
 import { jobApi, queueApi } from "../../api/clients.ts";
 import { LimitFields } from "../../attributes/job-attribute-fields.tsx";
@@ -14,14 +14,16 @@ import { groupLimitOf, limitChangeOf } from "./group-limits.ts";
 /** What the dialogs of a group get from the list. Each is open while it is mounted. */
 export interface GroupDialogProps {
   readonly description: DescribeQueueResponse;
-  readonly groupId: string;
+  /** The group as it was listed when the dialog opened. */
+  readonly group: MessageGroup;
   readonly onClose: () => void;
   readonly onChange: () => void;
 }
 
 /** Starts with the limit that applies to the group, and writes the parts that the user has changed. */
 export function GroupLimitDialog(props: GroupDialogProps): ReactNode {
-  const { description, groupId, onClose, onChange } = props;
+  const { description, group, onClose, onChange } = props;
+  const { groupId } = group;
   const { queue } = description;
   const toasts = Toast.useToastManager();
   const title = `Limit of group ${groupLabel(groupId)}`;

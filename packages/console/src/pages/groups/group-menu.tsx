@@ -12,7 +12,7 @@ import type { GroupLimit } from "./group-limits.ts";
 /** A dialog for one group. The list owns it, because a refresh can remove the group's row while it is open. */
 export interface OpenDialog {
   readonly kind: "limit" | "cancel";
-  readonly groupId: string;
+  readonly group: MessageGroup;
 }
 
 interface GroupMenuProps {
@@ -59,7 +59,7 @@ export function GroupMenu({ queue, group, limit, onOpen, onChange }: GroupMenuPr
           Pause
         </MenuItem>
       )}
-      <MenuItem icon="edit" onChoose={() => onOpen({ kind: "limit", groupId })}>
+      <MenuItem icon="edit" onChoose={() => onOpen({ kind: "limit", group })}>
         Change limit …
       </MenuItem>
       {limit.isOwn && (
@@ -68,7 +68,7 @@ export function GroupMenu({ queue, group, limit, onOpen, onChange }: GroupMenuPr
         </MenuItem>
       )}
       <Menu.Separator className="menu__line" />
-      <MenuItem icon="trash" onChoose={() => onOpen({ kind: "cancel", groupId })} isDangerous>
+      <MenuItem icon="trash" onChoose={() => onOpen({ kind: "cancel", group })} isDangerous>
         Cancel messages …
       </MenuItem>
     </ActionMenu>

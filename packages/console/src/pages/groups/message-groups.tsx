@@ -68,7 +68,7 @@ export function MessageGroups({ description, onDenied }: MessageGroupsProps): Re
         </section>
       )}
       {open !== undefined && (
-        <GroupDialog {...shared} groupId={open.groupId} onClose={() => setOpen(undefined)} />
+        <GroupDialog {...shared} group={open.group} onClose={() => setOpen(undefined)} />
       )}
     </>
   );
