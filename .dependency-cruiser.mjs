@@ -70,7 +70,7 @@ const FOLDERS = {
   "stack/src": "cluster checks workload dead-letters fan-in incidents run",
   "console/src": "text api stats health components attributes messages shell pages",
   "console/src/pages":
-    "cluster dead-letters find message queues schedules topics workers overview queue",
+    "cluster dead-letters find groups message queues schedules topics workers overview queue",
 };
 
 /** @type {import('dependency-cruiser').IConfiguration} */

@@ -15,7 +15,7 @@ export interface RateValue {
   readonly count: number;
   readonly perMs: number;
   readonly burst: number;
-  readonly unit?: string | undefined;
+  readonly unit?: string;
 }
 
 /** A limit on deliveries. An `inFlight` of 0 does not limit the concurrency. */
@@ -72,9 +72,10 @@ export function parseLimit(texts: LimitTexts): LimitValue | string {
     return texts.burst.trim() === "" ? { inFlight } : "A burst needs a rate.";
   const parsed = parseRateText(texts.rate);
   if (!parsed.ok) return `The rate ${parsed.reason}.`;
-  const burst = wholeNumberOf(texts.burst, "The burst", rateLimitsOf(parsed.value.unit).burst) ?? 0;
+  const { unit, ...rate } = parsed.value;
+  const burst = wholeNumberOf(texts.burst, "The burst", rateLimitsOf(unit).burst) ?? 0;
   if (typeof burst === "string") return burst;
-  return { inFlight, rate: { ...parsed.value, burst } };
+  return { inFlight, rate: { ...rate, burst, ...(unit && { unit }) } };
 }
 
 /** Returns one line per group, ordered by id: `acme rate=10/s in-flight=5`. */
