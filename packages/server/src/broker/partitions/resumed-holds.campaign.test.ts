@@ -39,11 +39,17 @@ class HoldBench extends JobBench {
     return this.cluster.broker.pauseGroup(context(requestId), "q", { groupId, isPaused: false });
   }
 
-  /** Fails the matching commands of the first node until `end` is called. */
+  /** Fails the matching commands of all nodes until `end` is called. */
   block(matches: (command: Uint8Array) => boolean): { readonly end: () => void } {
-    return intercept(this.cluster.node, (_, request) =>
-      request.kind === "command" && matches(request.command) ? UNAVAILABLE : undefined,
+    const faults = this.cluster.nodes.map((node) =>
+      intercept(node, (_, request) =>
+        request.kind === "command" && matches(request.command) ? UNAVAILABLE : undefined,
+      ),
     );
+    const end = (): void => {
+      for (const fault of faults) fault.end();
+    };
+    return { end };
   }
 
   wait(ms: number): Promise<void> {
@@ -105,7 +111,7 @@ test("a resume completes although the seals that carry it wait for copies of hol
 });
 
 test("neither a new leader nor a retry of a resume changes which groups are held", async () => {
-  const bench = await new HoldBench({ nodes: 3 }).start();
+  const bench = await new HoldBench().start();
   await bench.hold("a", "b");
   await bench.resume("b", "first");
   await bench.hold("b");
