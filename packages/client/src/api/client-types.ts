@@ -209,7 +209,7 @@ export interface ClusterClient extends AsyncDisposable {
    * Running jobs finish, and sends succeed. Rejects with `LIMIT_REACHED` if 1,000 other groups are paused.
    */
   pauseGroup(name: string, groupId: string, options?: CallOptions): Promise<void>;
-  /** Ends the pause of a message group. */
+  /** Ends the pause, the hold and the debt of a message group, whichever it has. */
   resumeGroup(name: string, groupId: string, options?: CallOptions): Promise<void>;
   /**
    * Changes the parts of one group's limit that `limit` names, whatever other calls do to other groups or parts. With

@@ -1355,7 +1355,7 @@ export const JobService: GenService<{
     output: typeof ChangeGroupsResponseSchema;
   },
   /**
-   * Ends the pause of a message group. Requires feature level 11.
+   * Ends the pause, the hold and the debt of a message group, whichever it has. Requires feature level 11.
    *
    * @generated from rpc kqueuey.v1.JobService.ResumeGroup
    */
