@@ -1,10 +1,10 @@
 /**
- * Checks that the message groups of a standard queue take turns. A group lets at most two deliveries pass for each of its
- * leases, and then no other group is served twice before it, apart from every tenth delivery. Below feature level 11 it
- * lets none pass, but the promise excludes noisy groups.
+ * Checks that the message groups of a standard queue take turns. A group lets at most two deliveries pass for each of
+ * its leases, and then no other group is served twice before it, apart from every tenth delivery. Below feature level
+ * 11 it lets none pass, but the promise excludes noisy groups.
  *
- * The checker reads the groups from the responses, and does not predict which comes next, so it also tests the rule that
- * the reference model shares with the state machine.
+ * The checker reads the groups from the responses, and does not predict which comes next, so it also tests the rule
+ * that the reference model shares with the state machine.
  */
 import type { Auditor } from "../auditor/auditor.ts";
 import type { Choice } from "../auditor/fair-rules.ts";

@@ -1,7 +1,7 @@
 /**
- * Decides how long a busy tenant waits for its next turn, from feature level 11. A *wait* is a number of deliveries, and
- * is added to the tenant's turn. It only orders the tenants: a receive serves a waiting tenant if all the others wait
- * longer.
+ * Decides how long a busy tenant waits for its next turn, from feature level 11. A *wait* is a number of deliveries,
+ * and is added to the tenant's turn. It only orders the tenants: a receive serves a waiting tenant if all the others
+ * wait longer.
  *
  * A lease that nobody works on looks like a slow job. The wait therefore grows with a tenant's leases, so that slow
  * jobs cannot take every handler, but it is finite, so that the leases of failed jobs or of a dead worker cannot starve
@@ -23,14 +23,14 @@ export type Waits = ReadonlyMap<number, number>;
 const NO_WAITS: Waits = new Map();
 
 /**
- * Returns the waits that a receive adds to the turns of those whom it serves. They are fixed when it begins, because its
- * own leases do not show that a tenant is slow.
+ * Returns the waits that a receive adds to the turns of those whom it serves. They are fixed when it begins, because
+ * its own leases do not show that a tenant is slow.
  */
 export function waitsOf(core: Core, queue: QueueState, fair: FairState): Waits {
   if (!core.rules.turnsCountLeases || fair.groupedInFlight === 0) return NO_WAITS;
   const waits = new Map<number, number>();
-  // Ungrouped messages have many unrelated senders, so a few failing ones must not hold back the rest. They wait only so
-  // that they do not crowd out tenants with a few leases, and no longer than any tenant that has a ready message.
+  // Ungrouped messages have many unrelated senders, so a few failing ones must not hold back the rest. They wait only
+  // so that they do not crowd out tenants with a few leases, and no longer than any tenant that has a ready message.
   let ungrouped = Math.min(UNGROUPED_WAIT_MAX, waitFor(queue.inFlight - fair.groupedInFlight));
   for (const tenant of fair.busiest((leases) => isBusy(queue, leases))) {
     if (fair.ready(tenant) === 0) continue;
@@ -53,8 +53,8 @@ export function waitOnArrival(
 }
 
 /**
- * Shortens the wait of a tenant whose lease is ending or being renewed, and no longer counts as in flight. Below feature
- * level 11 this changes nothing, because no turn is in the future.
+ * Shortens the wait of a tenant whose lease is ending or being renewed, and no longer counts as in flight. Below
+ * feature level 11 this changes nothing, because no turn is in the future.
  */
 export function shortenWait(fair: FairState, page: QueuePage, position: number): void {
   const { nextToken } = page.queue;
