@@ -167,7 +167,7 @@ export function jobAttributesMessage(changes: JobAttributeChanges): AttributesMe
 function limitInit(limit: Limit | null): MessageInitShape<typeof LimitSchema> {
   const { inFlight = 0, rate } = limit ?? {};
   if (rate === undefined) return { inFlight };
-  const { count, perMs = 0, burst = 0, unit = "" } = rate;
+  const { count, perMs = 0, burst = 0, unit } = rate;
   return { inFlight, rate: { count, perMs, burst, unit } };
 }
 
