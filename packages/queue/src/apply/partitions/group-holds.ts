@@ -70,7 +70,7 @@ export function applyHoldGroups(core: Core, call: Call): void {
 }
 
 /**
- * Whether a partition can decide the fate of a copied hold. It must have applied the resume that the hold follows, which
+ * Whether a partition can judge a copied hold. It must have applied the resume that the hold follows, which
  * would otherwise lift it, and it must still list every resume that the source had not seen.
  */
 function canJudge({ attributes }: QueueState, { seen, needed }: ResumeOrder): boolean {
