@@ -1,7 +1,7 @@
 /**
- * Parks the message groups that are paused or at their limit, and brings them back. A parked group leaves the order in which
- * groups are served, and its messages are not touched. Every receive still checks the limit of the group that it takes
- * from, so a group may be parked late or return early.
+ * Parks the message groups that are paused or at their limit, and brings them back. A parked group leaves the order in
+ * which groups are served, and its messages are not touched. Every receive still checks the limit of the group that it
+ * takes from, so a group may be parked late or return early.
  *
  * From feature level 6, the group table records until when each group is parked. That is replicated state, so an entry
  * can stop after `GROUP_STEPS_MAX` groups and leave the others to later entries. A standard queue parks a group as soon
