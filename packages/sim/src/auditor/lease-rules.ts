@@ -92,6 +92,7 @@ export class LeaseRules {
     const isBackingOff = this.#rules.isUniform && message.isBackingOff === true;
     const isWaiting = message.state !== "delayed" || isBackingOff;
     if (!isWaiting || queue.fifo !== undefined || isLimited(queue)) return "not-in-flight";
+    if (queue.attributes.jobs.pausedGroups.has(message.group)) return "not-in-flight";
     if (ms === 0 && !isBackingOff) return "ok";
     const settled = ms === 0 ? this.#release(message, 0, at) : this.#extend(message, ms, at);
     if (settled === "too-long") return settled;

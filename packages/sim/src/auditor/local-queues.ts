@@ -8,7 +8,7 @@ import { FifoRules } from "./fifo-rules.ts";
 import type { Definition, SyncQueue } from "./group-commands.ts";
 import { type GroupChange, withGroupChanges } from "./jobs/group-changes.ts";
 import { NO_JOB_ATTRIBUTES } from "./jobs/job-attributes.ts";
-import { reviewLimits, wakeGroups } from "./jobs/limits.ts";
+import { liftGroup, reviewLimits, wakeGroups } from "./jobs/limits.ts";
 import type { Moment } from "./model.ts";
 import { Fifo, Queue } from "./model.ts";
 import type { MoveTasks } from "./move-tasks.ts";
@@ -77,12 +77,14 @@ export class LocalQueues {
     if (queue.fifo !== undefined) {
       this.#fifoRules.changeDelay(queue, queue.number("delayMs") - delayBefore, at);
     }
+    for (const group of lifted) liftGroup(queue, group, at);
   }
 
   /** Applies a `changeGroups` to a queue of group 0. */
   changeGroups(queue: Queue, changes: readonly GroupChange[], at: Moment): void {
     const jobs = withGroupChanges(queue.attributes.jobs, changes);
-    this.update(queue, { ...NO_CHANGES, jobs }, at);
+    const lifted = changes.filter(({ action }) => action === "resume").map(({ group }) => group);
+    this.update(queue, { ...NO_CHANGES, jobs }, at, lifted);
   }
 
   /** Brings a queue or partition to a version from group 0. An older version changes nothing. */
@@ -103,8 +105,12 @@ export class LocalQueues {
     if (purges > (queue.synced?.purges ?? purges)) this.#rules.purge(queue, "purged", at);
     // A version lists all job attributes that are turned on, and not only those that have changed.
     const jobs = { ...NO_JOB_ATTRIBUTES, ...attributes.jobs };
+    const { versions } = jobs.resumes;
+    const lifted = [...versions.keys()].filter(
+      (group) => (versions.get(group) ?? 0) > (known?.synced?.version ?? 0),
+    );
     const hasJobs = attributes.jobs !== undefined || queue.jobs.isUsed;
-    this.update(queue, { ...attributes, ...(hasJobs && { jobs }) }, at);
+    this.update(queue, { ...attributes, ...(hasJobs && { jobs }) }, at, lifted);
     queue.synced = { version, purges };
     if (wanted.isTopic) this.#topics.sync(queue, version, wanted.texts);
     queue.isPaused = wanted.isPaused;

@@ -5,7 +5,7 @@
 import type { GroupId } from "@kqueuey/base";
 import type { Auditor } from "../auditor/auditor.ts";
 import type { SendOptions } from "../auditor/jobs/job-commands.ts";
-import type { Grant, Message } from "../auditor/model.ts";
+import type { Grant, Message, Queue } from "../auditor/model.ts";
 import { leftBy } from "../auditor/move-tasks.ts";
 import { isBatchKey } from "../auditor/request-table.ts";
 import { isRow } from "../auditor/stored-batch.ts";
@@ -18,7 +18,7 @@ type Evidence = (auditor: Auditor) => boolean;
 const FEATURES: Readonly<Record<string, Evidence>> = {
   jobs: hasMessage(({ queue }) => queue.name.startsWith(JOB_QUEUE_PREFIX)),
   topics: hasCopy(() => true),
-  partitions: hasMessage(({ queue }) => queue.id !== queue.publicId),
+  partitions: hasMessage(({ queue }) => isPartition(queue)),
   "FIFO queues": hasMessage(({ queue }) => queue.fifo !== undefined),
   "fair queues": ({ fairRules }) => fairRules.choices.length > 0,
   "dead letters": hasMessage(({ source }) => source !== 0),
@@ -56,6 +56,28 @@ const FEATURES: Readonly<Record<string, Evidence>> = {
     ),
   "publishes with delays": hasCopy(({ delayMs = 0 }) => delayMs > 0),
   "publishes with priorities": hasCopy(({ priority }) => priority !== "normal"),
+  "resumed groups of standard queues": hasQueue((queue) => !queue.fifo && servesAfterPause(queue)),
+  "resumed groups of FIFO queues": hasQueue((queue) => !!queue.fifo && servesAfterPause(queue)),
+  "resumed groups of partitions": hasQueue(
+    (queue) => isPartition(queue) && servesAfterPause(queue),
+  ),
+  "lifted holds": hasQueue(({ jobs }) => jobs.hasLiftedHold),
+  "lifted holds of partitions": hasQueue((queue) => isPartition(queue) && queue.jobs.hasLiftedHold),
+  "limits of several groups": ({ jobSettings }) =>
+    jobSettings.some(({ jobs }) => jobs.groupOverrides.size > 2),
+  "cancelled groups": hasScan(({ cancelled }) => cancelled > 0),
+  "cancelled groups with running jobs": hasScan(({ leases }) => leases > 0),
+  "cancelled dead letters of groups": hasScan(
+    ({ step, cancelled }) => step.sources.length > 0 && cancelled > 0,
+  ),
+  "debts of rates in costs": hasQueue(({ jobs }) => jobs.hasHadDebt),
+  "dead letters with costs": hasCost(({ source }) => source !== 0),
+  "redrives with costs": hasCost(
+    ({ body, isMoved, source }) => isMoved && source === 0 && body.startsWith("send-"),
+  ),
+  "follow-up messages with costs": hasCost(({ body }) => body.startsWith("follow-up-")),
+  "schedules with costs": hasCost(({ body }) => body.startsWith("tick-")),
+  "publishes with costs": hasCopy(({ cost }) => cost !== undefined),
 };
 
 /** The names of all features. */
@@ -72,12 +94,40 @@ function hasMessage(test: (message: Message, auditor: Auditor) => boolean): Evid
   return (auditor) => auditor.rules.messages.some((message) => test(message, auditor));
 }
 
+function hasCost(test: (message: Message) => boolean): Evidence {
+  return hasMessage((message) => message.job?.cost !== undefined && test(message));
+}
+
+function hasQueue(test: (queue: Queue) => boolean): Evidence {
+  return ({ allQueues }) => [...allQueues.values()].some(test);
+}
+
+function hasScan(test: (scan: Queue["jobs"]["scans"][number]) => boolean): Evidence {
+  return hasQueue(({ jobs }) => jobs.scans.some(test));
+}
+
+function isPartition({ id, publicId }: Queue): boolean {
+  return id !== publicId;
+}
+
+/** Whether the queue has delivered a message that had been waiting in a paused group. */
+function servesAfterPause({ jobs: { limitChanges }, grants }: Queue): boolean {
+  return grants.some(({ index, message: { group, arrivedAt } }) =>
+    limitChanges.some(
+      (change, at) =>
+        arrivedAt < change.index &&
+        change.index < index &&
+        limitChanges[at - 1]?.jobs.pausedGroups.has(group),
+    ),
+  );
+}
+
 function hasLeft(reason: string): Evidence {
   return ({ moves }) => moves.all.some((task) => leftBy(task).has(reason));
 }
 
 function hasGrant(test: (grant: Grant) => boolean): Evidence {
-  return ({ allQueues }) => [...allQueues.values()].some(({ grants }) => grants.some(test));
+  return hasQueue(({ grants }) => grants.some(test));
 }
 
 function hasCopy(test: (options: SendOptions) => boolean): Evidence {

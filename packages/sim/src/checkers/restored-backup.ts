@@ -3,7 +3,8 @@
  * that the model had at its snapshot. The cluster must then settle and complete the transfers between groups that were
  * in progress, without losing or duplicating a message. The messages of the job workload are not counted, because
  * its schedules, slots and times to live add and remove messages in the new cluster. The copies of topics are
- * followed one by one, in topics/restored-copies.ts, and waiting parents in jobs/restored-parents.ts.
+ * followed one by one, in topics/restored-copies.ts, and waiting parents in jobs/restored-parents.ts. Costs, pauses and
+ * group limits are compared in jobs/restored-groups.ts.
  */
 
 import { type GroupId, must } from "@kqueuey/base";
@@ -22,6 +23,7 @@ import { RequestIds } from "../workload/request-ids.ts";
 import { SHORTAGE_QUEUE_PREFIX } from "../workload/shortage/shortage-plan.ts";
 import { SUBSCRIBER_PREFIX } from "../workload/topics/topic-plan.ts";
 import type { Checker, Violation } from "./checker.ts";
+import { RestoredGroups } from "./jobs/restored-groups.ts";
 import { RestoredParents } from "./jobs/restored-parents.ts";
 import type { ObservedGroups } from "./observed-groups.ts";
 import {
@@ -51,6 +53,7 @@ interface Expected {
   readonly unsettled: number;
   readonly copies: RestoredCopies;
   readonly parents: RestoredParents;
+  readonly groups: RestoredGroups;
 }
 
 /** Starts a cluster from a backup at the end of the run. */
@@ -105,7 +108,8 @@ export class RestoredBackup implements Checker {
     const copies = new RestoredCopies(this.#groups.audits, indexes);
     const parents = new RestoredParents(this.#groups.audits, indexes);
     const unsettled = sum([...counts.values()]) - total + copies.waiting + parents.waiting;
-    return { backup, counts, total, undeliverable, unsettled, copies, parents };
+    const groups = new RestoredGroups(this.#groups.audits, indexes);
+    return { backup, counts, total, undeliverable, unsettled, copies, parents, groups };
   }
 
   #deletedQueuesAt(index: number): Set<number> {
@@ -116,7 +120,8 @@ export class RestoredBackup implements Checker {
     );
   }
 
-  #check({ backup, counts, total, undeliverable, copies, parents }: Expected): string | undefined {
+  #check(expected: Expected): string | undefined {
+    const { backup, counts, total, undeliverable, copies, parents, groups } = expected;
     const { random, world } = this.#groups.cluster;
     const nodes = random.pick(NODE_COUNTS);
     const first = new FirstStates();
@@ -146,7 +151,9 @@ export class RestoredBackup implements Checker {
     if (!isRight) return `the restored cluster has ${found} messages, not ${total}`;
     const machines = leadingMachines(cluster);
     return (
-      copies.findDifference(machines, first.hasPendingChanges) ?? parents.findDifference(machines)
+      copies.findDifference(machines, first.hasPendingChanges) ??
+      parents.findDifference(machines) ??
+      groups.findDifference(machines)
     );
   }
 }

@@ -10,7 +10,7 @@ import { drawLongOutages } from "../outages/outage-plan.ts";
 import { type Plan, planOf } from "../plan.ts";
 import { stream } from "../random-streams.ts";
 import { withFanIn } from "../workload/fan-in/draw-fan-in.ts";
-import { nodesWithJobs, withJobs } from "../workload/jobs/draw-jobs.ts";
+import { nodesWithJobs, withGroupControls, withJobs } from "../workload/jobs/draw-jobs.ts";
 import type { WorkloadPlan } from "../workload/plan.ts";
 import { nodesWithTopics, withTopics } from "../workload/topics/draw-topics.ts";
 import { withShortage } from "./draw-shortage.ts";
@@ -53,7 +53,7 @@ export function planOfSeed(seed: number, choices: KindChoices = {}, fixedMs?: nu
   if (kind.topics) plan = withTopics(plan);
   if (kind.migration) plan = withMigration(plan);
   if (kind.shortage) plan = withShortage(plan, shortageOf(seed));
-  plan = withFanIn(plan);
+  plan = withGroupControls(withFanIn(plan));
   if (!kind.migration && !kind.shortage) plan = withAge(plan);
   plan = withErasure(plan);
   if (stream(seed, "claims").chance(1, 2)) plan = withClaims(plan);

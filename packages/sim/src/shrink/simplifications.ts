@@ -191,6 +191,12 @@ function simplerJobs({ jobs: workload, ...plan }: Plan): Plan[] {
   const own = [
     { jobs: { ...clients, operators: 0 } },
     { jobs: { ...clients, schedules: 0 } },
+    ...[...new Set(clients.groupActions)].map((action) => ({
+      jobs: {
+        ...clients,
+        groupActions: clients.groupActions?.filter((each) => each !== action) ?? [],
+      },
+    })),
     ...simplerFanIn(clients.fanIn).map((fanIn) => ({ jobs: { ...clients, fanIn } })),
   ];
   const simpler = [

@@ -20,6 +20,7 @@ export function labelOf({ name, generation }: CataloguedName): string {
 const USED_RECEIPTS_MAX = 64;
 /** Old data can have partitions from this feature level on. */
 const PARTITIONS_LEVEL = 4;
+const GROUP_CONTROLS_LEVEL = 11;
 
 /** A deduplication id and the group of the message that was first sent under it. */
 export interface UsedId {
@@ -109,6 +110,11 @@ export class WorkloadContext {
 
   get allowsFanIn(): boolean {
     return this.plan.jobs?.fanIn !== undefined && this.level >= firstLevelWith("hasFanIn");
+  }
+
+  /** Whether clients may control message groups and use costs. */
+  get allowsGroupControls(): boolean {
+    return this.level >= GROUP_CONTROLS_LEVEL;
   }
 
   get allowsPartitions(): boolean {

@@ -24,6 +24,13 @@ export interface Limit {
   readonly rate: Rate | undefined;
 }
 
+/** The latest resumes that group 0 has sent to a queue or partition, by the versions of the queue that they made. */
+export interface Resumes {
+  readonly forgottenUpTo: number;
+  /** By the hash of the message group id, oldest first. */
+  readonly versions: ReadonlyMap<string, number>;
+}
+
 /** The job attributes of a queue. */
 export interface JobAttributes {
   readonly retry: RetryPolicy | undefined;
@@ -33,6 +40,7 @@ export interface JobAttributes {
   readonly groupOverrides: ReadonlyMap<string, Limit>;
   /** The hashes of the ids of the paused message groups. */
   readonly pausedGroups: ReadonlySet<string>;
+  readonly resumes: Resumes;
   readonly maxMessages: number;
   readonly deadLetterExpired: boolean;
   readonly strictPriority: boolean;
@@ -51,6 +59,7 @@ export const NO_JOB_ATTRIBUTES: JobAttributes = {
   groupLimit: NO_LIMIT,
   groupOverrides: new Map(),
   pausedGroups: new Set(),
+  resumes: { forgottenUpTo: 0, versions: new Map() },
   maxMessages: Number.POSITIVE_INFINITY,
   deadLetterExpired: false,
   strictPriority: false,
@@ -85,7 +94,14 @@ export function readJobAttributes(reader: ByteReader): Partial<JobAttributes> {
     ...(has(8) && {
       pausedGroups: new Set(Array.from({ length: reader.u16() }, () => readGroupKey(reader))),
     }),
+    ...(has(9) && { resumes: readResumes(reader) }),
   };
+}
+
+function readResumes(reader: ByteReader): Resumes {
+  const forgottenUpTo = reader.u48();
+  const read = (): [string, number] => [toHex(reader.raw(KEY_BYTES)), reader.u48()];
+  return { forgottenUpTo, versions: new Map(Array.from({ length: reader.u16() }, read)) };
 }
 
 /** Skips the id of a message group, and returns its hash in hex. */

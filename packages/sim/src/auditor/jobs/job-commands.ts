@@ -73,6 +73,15 @@ export interface JobLease {
   readonly holdGroupMs: number;
 }
 
+/** The hold of a message group in another partition. */
+export interface CopiedHold {
+  readonly group: string;
+  readonly ms: number;
+  /** The versions of the source's latest resume of any group, and of this group. Each is 0 if there is none. */
+  readonly seen: number;
+  readonly needed: number;
+}
+
 /** A run of a schedule that group 0 offers to a queue or partition. */
 export interface RunOffer {
   readonly number: number;
@@ -107,10 +116,7 @@ export type JobCommand =
   | { readonly step: "sendJobs"; readonly messages: readonly JobSend[] }
   | { readonly step: "storeExcerpts" }
   | { readonly step: "extendJobs" | "releaseJobs"; readonly leases: readonly JobLease[] }
-  | {
-      readonly step: "holdGroups";
-      readonly holds: readonly { readonly group: string; readonly ms: number }[];
-    }
+  | { readonly step: "holdGroups"; readonly holds: readonly CopiedHold[] }
   | { readonly step: "claimKey"; readonly isRevocation: boolean }
   | { readonly step: "limitMemory"; readonly isCapped: boolean }
   | {
@@ -204,14 +210,9 @@ export function readJobCommand(
     case 53:
       // Any other fingerprint only tells the sender where to look for the message.
       return { step: "claimKey", isRevocation: reader.u32() === 0 };
-    case 52: {
-      const length = reader.remaining / (KEY_BYTES + 4);
-      const holds = Array.from({ length }, () => ({
-        group: toHex(reader.raw(KEY_BYTES)),
-        ms: reader.u32(),
-      }));
-      return { step: "holdGroups", holds };
-    }
+    case 52:
+    case 131:
+      return { step: "holdGroups", holds: readHolds(reader, kind === 131) };
     case 56: {
       const offers = Array.from({ length: reader.u8() }, () => {
         const [number, previous, action] = [
@@ -239,6 +240,16 @@ function readCompletion(reader: ByteReader, readSend: () => JobSend): Completion
     return { target, ...readSend() };
   });
   return { step: "complete", sequence, token, result, messages };
+}
+
+function readHolds(reader: ByteReader, hasOrder: boolean): CopiedHold[] {
+  const holds: CopiedHold[] = [];
+  while (reader.ok && reader.remaining > 0) {
+    const [group, ms] = [toHex(reader.raw(KEY_BYTES)), reader.u32()];
+    const [seen, needed] = hasOrder ? [reader.u48(), reader.u48()] : [0, 0];
+    holds.push({ group, ms, seen, needed });
+  }
+  return holds;
 }
 
 function readRemoveMessages(reader: ByteReader): JobCommand {

@@ -132,8 +132,8 @@ export class QueueJobs {
   hasLiftedHold = false;
   /** The cluster time at which each parked FIFO message group returns to the rotation. */
   readonly wakeups: Map<string, number> = new Map();
-  /** Every step of a cancellation by filter, with its counts. */
-  readonly scans: (ScanCounts & { readonly step: ScanStep })[] = [];
+  /** Every step of a cancellation by filter, with its counts and the number of matches that were in flight. */
+  readonly scans: (ScanCounts & { readonly step: ScanStep; readonly leases: number })[] = [];
   /** By the number of the run. */
   readonly runDecisions: Map<number, RunDecision> = new Map();
   /** The follow-up messages of this queue's acknowledgements. */

@@ -1,6 +1,7 @@
 /** The auditor's model of limits: token buckets, in-flight limits, holds and pauses of message groups. */
 import type { Message, Moment, Queue } from "../model.ts";
 import { type JobAttributes, type Limit, limitOfGroup, type Rate } from "./job-attributes.ts";
+import type { CopiedHold } from "./job-commands.ts";
 import type { Bucket } from "./job-model.ts";
 
 /** The key of the queue's own bucket. */
@@ -38,6 +39,35 @@ export function holdGroup({ jobs }: Queue, group: string, ms: number, at: Moment
   jobs.holds.set(group, [...(jobs.holds.get(group) ?? []), hold]);
   const wakeAt = jobs.wakeups.get(group);
   if (wakeAt !== undefined) jobs.wakeups.set(group, Math.max(wakeAt, hold.untilMs));
+}
+
+/** Ends the holds and the debt of a resumed message group. */
+export function liftGroup(queue: Queue, group: string, at: Moment): void {
+  const { jobs } = queue;
+  for (const hold of jobs.holds.get(group) ?? []) {
+    jobs.hasLiftedHold ||= hold.untilMs > at.now;
+    hold.untilMs = Math.min(hold.untilMs, at.now);
+  }
+  if ((jobs.buckets.get(group)?.takenAt ?? 0) > at.now) {
+    const { rate } = limitOfGroup(queue.attributes.jobs, group);
+    clearDebt(queue, group, at);
+    const bucket = jobs.buckets.get(group) ?? FULL;
+    jobs.buckets.set(group, rate ? { ...bucket, fullAtUs: fullAtUs(bucket, rate) } : FULL);
+  }
+  reviewGroup(queue, group, at);
+}
+
+/** Stores the holds of another partition, except those that a resume has lifted. Returns false if it cannot tell. */
+export function copyHolds(queue: Queue, holds: readonly CopiedHold[], at: Moment): boolean {
+  const { forgottenUpTo, versions } = queue.attributes.jobs.resumes;
+  const latest = Math.max(0, ...versions.values());
+  if (holds.some(({ seen, needed }) => needed > latest || seen < forgottenUpTo)) return false;
+  for (const hold of holds) {
+    const isLifted = (versions.get(hold.group) ?? 0) > hold.seen;
+    if (!isLifted && !(queue.keepsGroups && queue.turnsAway(hold, at)))
+      holdGroup(queue, hold.group, hold.ms, at);
+  }
+  return true;
 }
 
 /** Returns the parked FIFO groups to the rotation if their timers are due at `time`. */

@@ -62,6 +62,8 @@ export interface ShippedCopy extends AuditedRecord {
   readonly target: number;
   readonly group: string;
   readonly ageMs: number;
+  /** Whether the topic is a FIFO topic. */
+  readonly isFifo: boolean;
   readonly isDeadLetter: boolean;
   readonly failure: string;
   /** The queue to which a dead letter belongs, or 0. */
@@ -78,6 +80,7 @@ export type TopicFields =
 const KEY_BYTES = 16;
 const HAS_DEAD_LETTER_QUEUE = 2;
 const IS_KEPT = 4;
+const IS_FIFO = 1;
 const HAS_GROUP = 2;
 const IS_DEAD_LETTER = 0x8000;
 const IS_RAW_DEAD_LETTER = 0x4000;
@@ -145,7 +148,7 @@ export function readCopies(reader: ByteReader, readBody: () => AuditedRecord): S
   const messages = Array.from({ length: reader.u16() }, () => {
     const [flags, topic, sequence, ageMs] = [reader.u8(), reader.u48(), reader.u48(), reader.u48()];
     const group = (flags & HAS_GROUP) === 0 ? "" : toHex(reader.raw(KEY_BYTES));
-    return { topic, sequence, ageMs, group, ...readBody() };
+    return { topic, sequence, ageMs, isFifo: (flags & IS_FIFO) !== 0, group, ...readBody() };
   });
   const rows = Array.from({ length: reader.u16() }, () => {
     const position = reader.u16();

@@ -176,15 +176,19 @@ export class TopicRules {
   }
 }
 
-/** A delay and a time to live count from the publish. A dead letter has neither, so that an operator can see it. */
+/**
+ * A delay and a time to live count from the publish. A dead letter has neither, so that an operator can see it. The
+ * only option of a FIFO topic's copy is its cost, which does not change when the copy is due.
+ */
 function optionsOf({
   copyOptions,
   ageMs,
   isDeadLetter,
+  isFifo,
 }: ShippedCopy): SendOptions & { readonly ageMs: number } {
   if (copyOptions === undefined) return { ...NO_OPTIONS, ageMs };
   const { priority, cost } = copyOptions;
-  if (isDeadLetter) return { ...NO_OPTIONS, priority, cost, ageMs };
+  if (isDeadLetter || isFifo) return { ...NO_OPTIONS, priority, cost, ageMs };
   return { ...copyOptions, ageMs: ageMs + copyOptions.ageMs };
 }
 

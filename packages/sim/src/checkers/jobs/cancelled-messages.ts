@@ -1,15 +1,49 @@
-/** Checks that no client receives a message after the entry that cancelled it, or that replaced it in its slot. */
-import type { JobCheck } from "./job-facts.ts";
+/**
+ * Checks that no client receives a message after the entry that cancelled it, or that replaced it in its slot. A
+ * cancellation by filter is also checked without the model's scan. `job-state` checks that it cancels nothing else, and
+ * `responses` checks its counts.
+ */
+import { toHex } from "@kqueuey/base";
+import type { GroupScan } from "../../history/event.ts";
+import { keyOf } from "../../workload/commands.ts";
+import { clusterTimeBefore, type JobCheck, type JobQueue } from "./job-facts.ts";
 
-/** Compares each delivery with the time at which the model removed the message. */
+/** Compares each delivery with the time at which the model removed the message, and with the scans of the clients. */
 export const cancelledMessages: JobCheck = {
   name: "cancelled-messages",
   promise: "a cancelled message is never delivered afterwards",
-  *check({ queues }) {
+  *check({ queues, calls }) {
     for (const { body, grantedAt, message } of queues.flatMap(({ deliveries }) => deliveries)) {
       if (message?.fate !== "cancelled" && message?.fate !== "replaced") continue;
       if (grantedAt > message.leftAtMs)
         yield `${body} was ${message.fate} at ${message.leftAtMs}, but granted at ${grantedAt}`;
     }
+    for (const { invoked, completed } of calls) {
+      const scan = invoked.operation.kind === "job" ? invoked.operation.scan : undefined;
+      // A repeated call returns the counts of the original one, and passes no message that has arrived since.
+      if (scan?.includesRunning !== true || invoked.repeats !== undefined) continue;
+      const queue = queues.find(({ model }) => model.id === scan.partition);
+      if (queue === undefined || completed?.response.kind !== "job") continue;
+      const passed = { ...scan, end: completed.response.next ?? 0 };
+      yield* checkScan(queue, passed, { fromMs: invoked.atMs, untilMs: completed.atMs });
+    }
   },
 };
+
+/** Of the matching messages that were stored before the call, only one that has been in the outbox may still start. */
+function* checkScan(
+  queue: JobQueue,
+  { group, source, from, end }: GroupScan,
+  call: { readonly fromMs: number; readonly untilMs: number },
+): Iterable<string> {
+  const key = toHex(keyOf(group));
+  const endedAt = clusterTimeBefore(queue, call.untilMs + 1);
+  for (const { body, grantedAt, message } of queue.deliveries) {
+    if (grantedAt <= endedAt || message?.group !== key) continue;
+    const { sequence, arrivedAt, departures } = message;
+    const isMatch =
+      from <= sequence && sequence < end && (source ?? message.source) === message.source;
+    if (isMatch && departures.length === 0 && queue.log.timeOf(arrivedAt) < call.fromMs)
+      yield `the group of ${body} was cancelled by ${endedAt}, but it was granted at ${grantedAt}`;
+  }
+}

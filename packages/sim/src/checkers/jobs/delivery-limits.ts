@@ -1,10 +1,17 @@
 /**
- * Checks the limits of queues and message groups. It does not use the model's token buckets. Instead it counts the
- * deliveries in every window of time, which may have at most the burst plus what the rate adds during the window.
+ * Checks the limits of queues and message groups. It does not use the model's token buckets. Instead it adds up the
+ * charges in every window of time, which may exceed the burst plus what the rate adds only by the last message's cost.
  */
 import type { MessageView } from "@kqueuey/queue";
 import { type JobAttributes, limitOfGroup, type Rate } from "../../auditor/jobs/job-attributes.ts";
+import type { LimitChange, Span } from "../../auditor/jobs/job-model.ts";
+import { costIn } from "../../workload/jobs/job-maker.ts";
 import type { Delivery, JobCheck, JobQueue } from "./job-facts.ts";
+
+/** A period in which a queue or a message group had one rate, or none. */
+interface RatePeriod extends Span {
+  readonly rate: Rate | undefined;
+}
 
 /** Compares the deliveries and the in-flight messages with the limits and the holds. */
 export const deliveryLimits: JobCheck = {
@@ -19,41 +26,52 @@ export const deliveryLimits: JobCheck = {
   },
 };
 
-function* checkRates(queue: JobQueue): Iterable<string> {
-  for (const [attributes, deliveries] of byAttributes(queue)) {
-    const { name } = queue.model;
-    yield* checkRate(name, deliveries, attributes.limit.rate);
-    for (const group of new Set(deliveries.map(({ message }) => message?.group ?? ""))) {
-      const own = deliveries.filter(({ message }) => message?.group === group);
-      yield* checkRate(`a group of ${name}`, own, limitOfGroup(attributes, group).rate);
-    }
+function* checkRates({ model, deliveries }: JobQueue): Iterable<string> {
+  const { name, jobs } = model;
+  const ofQueue = periodsOf(jobs.limitChanges, ({ limit }) => limit.rate, "");
+  for (const period of ofQueue) yield* checkRate(name, deliveries, period);
+  for (const group of new Set(deliveries.map(({ message }) => message?.group ?? ""))) {
+    const own = deliveries.filter(({ message }) => message?.group === group);
+    const periods = periodsOf(jobs.limitChanges, (each) => limitOfGroup(each, group).rate, group);
+    for (const period of periods) yield* checkRate(`a group of ${name}`, own, period);
   }
 }
 
-/** Splits the deliveries by the attributes in force. It leaves out those in the millisecond of a change. */
-function byAttributes({ snapshots, deliveries, auditor }: JobQueue): [JobAttributes, Delivery[]][] {
-  const changes = snapshots
-    .filter(({ attributes }, at) => attributes !== snapshots[at - 1]?.attributes)
-    .map(({ index, attributes }) => ({ jobs: attributes.jobs, atMs: auditor.at(index)?.now ?? 0 }));
-  return changes.map(({ jobs, atMs }, at) => {
-    const untilMs = changes[at + 1]?.atMs ?? Number.POSITIVE_INFINITY;
-    return [jobs, deliveries.filter(({ grantedAt }) => atMs < grantedAt && grantedAt < untilMs)];
-  });
+/** Splits the time at each change of a rate, and at each resume of the group, which clears its debt. */
+function periodsOf(
+  changes: readonly LimitChange[],
+  rateIn: (jobs: JobAttributes) => Rate | undefined,
+  group: string,
+): RatePeriod[] {
+  const periods: RatePeriod[] = [];
+  for (const { atMs, jobs, lifted } of changes) {
+    const [last, rate] = [periods.at(-1), rateIn(jobs)];
+    const isSame = JSON.stringify(rate) === JSON.stringify(last?.rate);
+    if (isSame && !lifted.includes(group)) continue;
+    if (last !== undefined) last.untilMs = atMs;
+    periods.push({ rate, fromMs: atMs, untilMs: Number.POSITIVE_INFINITY });
+  }
+  return periods;
 }
 
+/** The last delivery of a window needs only one token. The deliveries in the millisecond of a change are left out. */
 function* checkRate(
   subject: string,
-  deliveries: readonly Delivery[],
-  rate: Rate | undefined,
+  all: readonly Delivery[],
+  { rate, fromMs, untilMs }: RatePeriod,
 ): Iterable<string> {
   if (rate === undefined) return;
+  const deliveries = all.filter(({ grantedAt }) => fromMs < grantedAt && grantedAt < untilMs);
   for (const [at, first] of deliveries.entries()) {
-    for (const [further, last] of deliveries.slice(at).entries()) {
-      const windowMs = last.grantedAt - first.grantedAt;
-      if (further + 1 <= rate.burst + (windowMs * rate.count) / rate.perMs) continue;
-      yield `${subject} granted ${further + 1} leases in ${windowMs} ms up to ${last.body}, ` +
-        `but allows ${rate.count} per ${rate.perMs} ms with a burst of ${rate.burst}`;
-      return;
+    let charged = 0;
+    for (const { body, grantedAt } of deliveries.slice(at)) {
+      const windowMs = grantedAt - first.grantedAt;
+      if (charged + 1 > rate.burst + (windowMs * rate.count) / rate.perMs) {
+        yield `${subject} granted ${body} after charging ${charged} tokens in ${windowMs} ms, ` +
+          `but allows ${rate.count} per ${rate.perMs} ms with a burst of ${rate.burst}`;
+        return;
+      }
+      charged += rate.isInCosts ? costIn(body) : 1;
     }
   }
 }

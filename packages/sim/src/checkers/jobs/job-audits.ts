@@ -16,11 +16,13 @@ import { cancelledMessages } from "./cancelled-messages.ts";
 import { deliveryLimits } from "./delivery-limits.ts";
 import { dueTimes } from "./due-times.ts";
 import { followUps } from "./follow-ups.ts";
+import { groupChanges } from "./group-changes.ts";
 import { FinishedHistory } from "./history.ts";
-import { type JobCheck, jobQueuesOf } from "./job-facts.ts";
+import { type JobCheck, jobQueuesOf, settingsOf } from "./job-facts.ts";
 import { JobState } from "./job-state.ts";
 import { limitStalls } from "./limit-stalls.ts";
 import { maximumLength } from "./maximum-length.ts";
+import { messageCosts } from "./message-costs.ts";
 import { ownership } from "./ownership.ts";
 import { parentRelease } from "./parent-release.ts";
 import { partitionedJobs } from "./partitioned-jobs.ts";
@@ -42,6 +44,8 @@ export const JOB_CHECKS: readonly JobCheck[] = [
   maximumLength,
   deliveryLimits,
   limitStalls,
+  groupChanges,
+  messageCosts,
   priorityOrder,
   scheduleTicks,
   pendingRuns,
@@ -102,12 +106,14 @@ export class JobAudits {
     violations.push(...purges.violations);
     const queues = jobQueuesOf([...this.#groups.values()], history);
     const registries = [...this.#groups.values()].map(({ auditor }) => auditor.schedules);
+    const calls = history.calls();
     const facts = {
       queues,
+      settings: settingsOf([...this.#groups.values()], calls),
       runs: registries.flatMap(({ runs }) => runs),
       pendingRuns: registries.flatMap(({ pending }) => [...pending.values()]),
       drained,
-      calls: history.calls(),
+      calls,
       calm: this.#calm,
     };
     for (const each of JOB_CHECKS) {

@@ -4,6 +4,7 @@
  */
 
 import type { MessageView } from "@kqueuey/queue";
+import type { JobSettingsRecord } from "../../auditor/jobs/group-changes.ts";
 import type { Run } from "../../auditor/jobs/schedule-rules.ts";
 import type { Grant, Message, Queue } from "../../auditor/model.ts";
 import type { GrantedMessage, MessageId } from "../../history/event.ts";
@@ -42,9 +43,19 @@ export interface JobQueue extends GroupAudit {
   readonly deliveries: readonly Delivery[];
 }
 
+/** The job attributes of a queue after a command, with true times. */
+export interface TimedSettings extends JobSettingsRecord {
+  /** When group 0 first applied the command. */
+  readonly atMs: number;
+  /** When a client first learned that the command had taken effect, if any did. */
+  readonly confirmedAtMs: number | undefined;
+}
+
 /** The evidence of a whole run. */
 export interface JobFacts {
   readonly queues: readonly JobQueue[];
+  /** In the order of group 0's log. */
+  readonly settings: readonly TimedSettings[];
   /** The runs of all schedules, in the order of group 0's log. */
   readonly runs: readonly Run[];
   /** Those of the runs that group 0 had not settled at the end. */
@@ -93,6 +104,31 @@ export function jobQueuesOf(
   }
   for (const { deliveries } of queues) deliveries.sort((a, b) => a.token - b.token);
   return queues;
+}
+
+/** Adds their times to the commands that have set job attributes. */
+export function settingsOf(groups: readonly GroupAudit[], calls: readonly Call[]): TimedSettings[] {
+  const confirmations = new Map<string, number>();
+  for (const {
+    invoked: { requestKey },
+    completed,
+  } of calls) {
+    if (requestKey === undefined || completed?.response.kind !== "done") continue;
+    const { atMs } = completed;
+    confirmations.set(requestKey, Math.min(atMs, confirmations.get(requestKey) ?? atMs));
+  }
+  return groups.flatMap(({ auditor, log }) =>
+    auditor.jobSettings.map((record) => ({
+      atMs: log.timeOf(record.index),
+      confirmedAtMs: confirmations.get(record.requestKey ?? ""),
+      ...record,
+    })),
+  );
+}
+
+/** Returns the cluster time of the last entry that a Raft group had applied before the true time `ms`. */
+export function clusterTimeBefore({ auditor, log }: GroupAudit, ms: number): number {
+  return auditor.at(log.indexBefore(ms))?.now ?? 0;
 }
 
 function arrivalsOf(

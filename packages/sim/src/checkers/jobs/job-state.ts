@@ -3,8 +3,8 @@
  * deadlines, job options, progress and failed attempts. It looks at the first replica that applies the entry, and
  * `state-equality` compares the others with that one. The other job checkers read the snapshots that it keeps.
  */
-import { ByteReader, type NodeId } from "@kqueuey/base";
-import { type MessageView, type QueueMachine, queueId } from "@kqueuey/queue";
+import { ByteReader, type NodeId, toHex } from "@kqueuey/base";
+import { type JobAttributes, type MessageView, type QueueMachine, queueId } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";
 import type { Auditor } from "../../auditor/auditor.ts";
 import { readRecord } from "../../auditor/body-record.ts";
@@ -25,10 +25,21 @@ export interface Snapshot {
   readonly index: number;
   /** The queue's attributes in the model. They are a new object after every change. */
   readonly attributes: Attributes;
+  /** The job attributes that the replica had after that change. */
+  readonly storedJobs: JobAttributes | undefined;
+  /** The version from group 0 that the queue had, or 0 if it had none. */
+  readonly version: number;
+  /** The keys of the message groups that the replica held in a standard queue, in hex. */
+  readonly heldGroups: readonly string[];
   readonly messages: readonly MessageView[];
 }
 
-const EVERYTHING = { order: "all", after: 0, limit: Number.POSITIVE_INFINITY } as const;
+/** The options of a peek at all messages of a queue. */
+export const EVERYTHING: Parameters<QueueMachine["peek"]>[1] = {
+  order: "all",
+  after: 0,
+  limit: Number.POSITIVE_INFINITY,
+};
 const STATE_NAMES = {
   ready: "ready",
   delayed: "delayed",
@@ -67,7 +78,15 @@ export class JobState implements Checker {
       const messages = machine.peek(queueId(id), EVERYTHING)?.messages ?? [];
       const snapshots = this.snapshots.get(id) ?? [];
       this.snapshots.set(id, snapshots);
-      snapshots.push({ index, attributes: queue.attributes, messages });
+      const { attributes, synced: { version = 0 } = {} } = queue;
+      const last = snapshots.at(-1);
+      const storedJobs =
+        last?.attributes === attributes
+          ? last.storedJobs
+          : machine.describe(queueId(id))?.attributes.jobs;
+      const holds = machine.partitions.sharedHolds(queueId(id), "all");
+      const heldGroups = holds.map(({ groupKey }) => toHex(groupKey));
+      snapshots.push({ index, attributes, storedJobs, version, heldGroups, messages });
       const expected = [...queue.live.values()].filter((each) => !isWaitingFollowUp(each));
       const what = findDifference(messages, expected);
       if (what !== undefined) this.#violations.report(`at index ${index} ${queue.name} ${what}`);
@@ -141,7 +160,7 @@ function describeFanIn(hasPlace: boolean, total = -1, counts?: ChildCounts): str
 }
 
 function describeJob(
-  job: Pick<typeof PLAIN_JOB, "priority" | "slot" | "progress" | "attempts">,
+  job: Pick<typeof PLAIN_JOB, "priority" | "slot" | "progress" | "attempts" | "cost">,
 ): string {
   const attempts = job.attempts
     .map(
@@ -149,5 +168,5 @@ function describeJob(
         `${number}${isBeforeRedrive ? " before a redrive" : ""}: ${failure}`,
     )
     .join(", ");
-  return `${job.priority} priority, slot "${job.slot}", progress "${job.progress}", attempts [${attempts}]`;
+  return `${job.priority} priority, cost ${job.cost ?? 1}, slot "${job.slot}", progress "${job.progress}", attempts [${attempts}]`;
 }

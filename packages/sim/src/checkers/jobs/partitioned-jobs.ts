@@ -2,13 +2,15 @@
  * Checks job control across the partitions of a queue. `slots` and `delivery-limits` check each partition, so their
  * promises hold for the queue if each slot and each limited message group is in one partition at a time.
  */
+import { resumes } from "../../auditor/jobs/group-changes.ts";
 import { limitsGroups } from "../../auditor/jobs/job-attributes.ts";
+import type { OwnHold } from "../../auditor/jobs/job-model.ts";
 import { isWaitingFollowUp } from "../../auditor/jobs/job-store.ts";
 import type { Message } from "../../auditor/model.ts";
 import type { Call } from "../../history/history.ts";
 import type { CalmPeriods } from "../calm-periods.ts";
 import { type Evidence, tooLate } from "../checker.ts";
-import { countBy, type JobCheck, type JobQueue, WAKE_MS } from "./job-facts.ts";
+import { countBy, type JobCheck, type JobQueue, type TimedSettings, WAKE_MS } from "./job-facts.ts";
 
 /** Allows for the time between the start of a hold and the moment at which its entry is applied. */
 const COMMIT_MS_MAX = 200;
@@ -16,17 +18,20 @@ const COMMIT_MS_MAX = 200;
 /** Compares each partition with the other partitions of its queue. */
 export const partitionedJobs: JobCheck = {
   name: "partitioned-jobs",
-  promise: "slots, group limits and holds apply across the partitions of a queue",
-  *check({ queues, calls, calm }) {
+  promise: "slots, group limits, holds and their lifts apply across the partitions of a queue",
+  *check({ queues, settings, calls, calm }) {
     yield* checkStoredOnce(queues);
     for (const [at, older] of queues.entries()) {
+      const own = settings.filter(({ queueId }) => queueId === older.model.publicId);
+      const partitions = queues.filter(({ model }) => model.publicId === older.model.publicId);
       yield* checkSlotChanges(older, calls);
+      yield* checkLifts(older, partitions, own);
       for (const newer of queues.slice(at + 1)) {
         if (newer.model.publicId !== older.model.publicId) continue;
         yield* checkSlots(older, newer);
         yield* checkGroups(older, newer);
-        yield* checkHolds(older, newer, calm);
-        yield* checkHolds(newer, older, calm);
+        yield* checkHolds(older, newer, own, calm);
+        yield* checkHolds(newer, older, own, calm);
       }
     }
   },
@@ -111,13 +116,50 @@ function timeAt({ auditor, log }: JobQueue, clusterMs: number): number {
   return log.timeOf(index);
 }
 
+/** A partition that has applied a resume may hold the group only for a worker whose hold that resume did not lift. */
+function* checkLifts(
+  { model, log, snapshots }: JobQueue,
+  partitions: readonly JobQueue[],
+  settings: readonly TimedSettings[],
+): Iterable<string> {
+  const holds = partitions.flatMap((each) =>
+    each.model.jobs.ownHolds.map((hold) => ({ atMs: each.log.timeOf(hold.index), ...hold })),
+  );
+  for (const { index, version, heldGroups } of snapshots) {
+    for (const group of version > 0 ? heldGroups : []) {
+      const resume = settings.findLast((each) => each.version <= version && resumes(each, group));
+      if (resume === undefined) continue;
+      const earlier = holds.filter(
+        (each) => each.group === group && each.atMs <= log.timeOf(index),
+      );
+      if (earlier.every((hold) => lifts(resume, hold)))
+        yield `at index ${index}, partition ${model.id} holds a group that version ${resume.version} has resumed`;
+    }
+  }
+}
+
+/** Whether a command resumes the group of a hold, and reaches the partition of that hold after it. */
+function lifts(settings: TimedSettings, { group, version, index }: OwnHold): boolean {
+  const isLater =
+    settings.version === 0 ? version === 0 && settings.index > index : settings.version > version;
+  return isLater && resumes(settings, group);
+}
+
 /** A hold reaches the other partitions promptly only while the cluster is calm. */
-function* checkHolds(holder: JobQueue, other: JobQueue, calm: CalmPeriods): Iterable<Evidence> {
-  for (const { group, ms, index } of holder.model.jobs.ownHolds) {
+function* checkHolds(
+  holder: JobQueue,
+  other: JobQueue,
+  settings: readonly TimedSettings[],
+  calm: CalmPeriods,
+): Iterable<Evidence> {
+  for (const hold of holder.model.jobs.ownHolds) {
+    const { group, ms, index } = hold;
     const heldAtMs = holder.log.timeOf(index);
+    const liftedAtMs = settings.find((each) => lifts(each, hold))?.atMs ?? Number.POSITIVE_INFINITY;
+    const untilMs = Math.min(heldAtMs + ms - COMMIT_MS_MAX, liftedAtMs);
     for (const grant of other.model.grants) {
       const atMs = other.log.timeOf(grant.index);
-      const isHeld = heldAtMs + WAKE_MS < atMs && atMs < heldAtMs + ms - COMMIT_MS_MAX;
+      const isHeld = heldAtMs + WAKE_MS < atMs && atMs < untilMs;
       if (!isHeld || grant.message.group !== group) continue;
       if (calm.covers({ fromMs: heldAtMs - WAKE_MS, untilMs: atMs }))
         yield tooLate(

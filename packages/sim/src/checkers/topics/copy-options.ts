@@ -1,6 +1,6 @@
 /**
- * Checks that each copy reaches its queue with the delay, priority and time to live that its publisher gave it, and is
- * not delivered early in true time. `job-state` and `responses` check what the queue then does with these options.
+ * Checks that each copy reaches its queue with the delay, priority, time to live and cost that its publisher gave it,
+ * and is not delivered early in true time. `job-state` and `responses` check what the queue does with these options.
  */
 import type { NewMessage } from "../../history/event.ts";
 import { earliestDelivery } from "../delays.ts";
@@ -14,7 +14,7 @@ interface Requested extends NewMessage {
 /** Compares the publishes and follow-up messages in the history with the shipments and the deliveries. */
 export const copyOptions: TopicCheck = {
   name: "copy-options",
-  promise: "each copy has the delay, priority and time to live of its publish",
+  promise: "each copy has the delay, priority, time to live and cost of its publish",
   *check(facts) {
     const requested = requestedIn(facts);
     const deliveries = facts.calls.flatMap(({ completed }) =>
@@ -52,7 +52,8 @@ function describe(options: {
   readonly delayMs?: number | undefined;
   readonly priority?: string;
   readonly ttlMs?: number;
+  readonly cost?: number | undefined;
 }): string {
-  const { delayMs = "none", priority = "normal", ttlMs = 0 } = options;
-  return `(delay ${delayMs}, priority ${priority}, time to live ${ttlMs})`;
+  const { delayMs = "none", priority = "normal", ttlMs = 0, cost = 1 } = options;
+  return `(delay ${delayMs}, priority ${priority}, time to live ${ttlMs}, cost ${cost})`;
 }

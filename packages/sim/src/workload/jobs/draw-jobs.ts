@@ -12,10 +12,21 @@ import {
   type QueuePlan,
   type WorkloadPlan,
 } from "../plan.ts";
-import { JOB_QUEUE_PREFIX, type JobSettings, type Limit } from "./job-plan.ts";
+import {
+  GROUP_ACTIONS,
+  type GroupAction,
+  JOB_QUEUE_PREFIX,
+  type JobSettings,
+  type Limit,
+} from "./job-plan.ts";
+
+/** The rates of message groups, in deliveries per second. */
+export const GROUP_RATES: readonly number[] = [7, 15];
 
 const NO_LIMIT: Limit = { inFlight: 0, rate: undefined };
 const ORDINARY_PAUSE_MS_MIN = 400;
+/** A rate of costs is this many times higher than one of deliveries, so that the queues drain about as quickly. */
+const COSTS_PER_DELIVERY = 5;
 
 /** Draws the number of nodes of a run with job control. It is small, because no rule of job control depends on it. */
 export function nodesWithJobs(seed: number): number {
@@ -38,6 +49,46 @@ export function withJobs(plan: Plan): Plan {
     },
     jobs: drawJobWorkload(stream(plan.seed, "jobs"), workload, unique),
   };
+}
+
+/** Adds costs, and the clients that pause, limit and cancel message groups, to a plan with a job workload. */
+export function withGroupControls(plan: Plan): Plan {
+  const { jobs: workload, topics, upgrade, shortage } = plan;
+  const random = stream(plan.seed, "group controls");
+  const cost = random.pick([2_000, 5_000, 8_000]);
+  const published = topics && { topics: { ...topics, rates: { ...topics.rates, cost } } };
+  if (workload?.jobs === undefined) return { ...plan, ...published };
+  // A node that is short of memory drops the buckets of message groups, which the auditor cannot predict.
+  const hasBuckets = shortage?.kind !== "small memory";
+  const actions = GROUP_ACTIONS.filter((action) => hasBuckets || action !== "limit");
+  const groupActions: GroupAction[] = [...actions, "pause", "cancel", random.pick(actions)];
+  const holds = hasBuckets && { throttled: 2_500, lift: random.pick([5_000, 8_000]) };
+  const rates = { ...workload.jobs.rates, cost, ...holds };
+  const queues = workload.queues.map((queue) => {
+    // A cluster that will be upgraded creates its queues before it has costs.
+    if (queue.jobs === undefined || upgrade !== undefined || random.chance(1, 3)) return queue;
+    return { ...queue, jobs: { ...queue.jobs, settings: withCostRates(queue.jobs.settings) } };
+  });
+  const jobs = { ...workload, queues, jobs: { ...workload.jobs, rates, groupActions } };
+  return { ...plan, ...published, jobs };
+}
+
+/** Makes every rate of the settings count costs. */
+export function withCostRates(settings: JobSettings): JobSettings {
+  const { limit, groupLimit, firstGroupLimit } = settings;
+  return {
+    ...settings,
+    ...(limit && { limit: withCostRate(limit) }),
+    ...(groupLimit && { groupLimit: withCostRate(groupLimit) }),
+    ...(firstGroupLimit && { firstGroupLimit: withCostRate(firstGroupLimit) }),
+  };
+}
+
+/** Makes the rate of a limit count costs, if the limit has one. */
+export function withCostRate({ inFlight, rate }: Limit): Limit {
+  if (rate === undefined) return { inFlight, rate };
+  const [count, burst] = [rate.count * COSTS_PER_DELIVERY, rate.burst ** 2];
+  return { inFlight, rate: { ...rate, count, burst, unit: "cost" } };
 }
 
 function drawJobWorkload(random: Prng, { partitions }: WorkloadPlan, unique: number): WorkloadPlan {
@@ -131,18 +182,19 @@ export function drawSettings(
     strictPriority: !isFifo && random.chance(1, 4),
     historyMs: random.pick([0, 1_000, 3_000]),
   };
-  const groupLimit = drawLimit(random, [7, 15]);
+  const groupLimit = drawLimit(random, GROUP_RATES);
   const settings = {
     ...common,
     limit: drawLimit(random, [15, 40]),
     groupLimit: isFifo ? { ...groupLimit, rate: undefined } : groupLimit,
-    ...(random.chance(1, 2) && { firstGroupLimit: drawLimit(random, [7, 15]) }),
+    ...(random.chance(1, 2) && { firstGroupLimit: drawLimit(random, GROUP_RATES) }),
     maxMessages: random.pick([0, 0, 4, 15]),
   };
   return isPartitionable ? { ...settings, limit: NO_LIMIT, maxMessages: 0 } : settings;
 }
 
-function drawLimit(random: Prng, perSecond: readonly number[]): Limit {
+/** Draws a limit, which may have no effect. */
+export function drawLimit(random: Prng, perSecond: readonly number[]): Limit {
   if (random.chance(1, 3)) return NO_LIMIT;
   const rate = { count: random.pick(perSecond), perMs: 1_000, burst: random.pick([1, 2, 5]) };
   return { inFlight: random.pick([0, 1, 3]), rate: random.chance(2, 3) ? rate : undefined };

@@ -1,12 +1,16 @@
 /** Starts the clients of the job workload. */
 import type { Client, WorkloadContext } from "../context.ts";
+import { GroupOperator } from "./group-operator.ts";
 import { JobMaker } from "./job-maker.ts";
 import { JobOperator } from "./job-operator.ts";
 import type { JobClientsPlan } from "./job-plan.ts";
 import { JobScheduler } from "./job-scheduler.ts";
 import { JobSender } from "./job-sender.ts";
 import { JobWorker } from "./job-worker.ts";
-import { liftLimits } from "./lift-limits.ts";
+import { liftLimits, resumeGroups } from "./lift-limits.ts";
+
+/** Two clients are enough for their changes of one queue to race. */
+const GROUP_OPERATORS = 2;
 
 /** Starts the senders, workers, operators and schedulers, and returns the senders. */
 export function startJobClients(
@@ -27,5 +31,9 @@ export function startJobClients(
     new JobScheduler(context, ...withMaker(), queue).run();
   }
   liftLimits(context, newClient());
+  const { groupActions = [] } = plan;
+  for (let i = 0; i < GROUP_OPERATORS && groupActions.length > 0; i++)
+    new GroupOperator(context, newClient(), groupActions).run();
+  if (groupActions.includes("pause")) resumeGroups(context, newClient());
   return started;
 }

@@ -1,7 +1,7 @@
 /** Draws the messages of the job workload, for senders, acknowledgements and schedules. */
 import { firstLevelWith, PRIORITIES } from "@kqueuey/queue";
 import type { KnownQueue } from "../commands.ts";
-import type { Client, WorkloadContext } from "../context.ts";
+import { type Client, happens, type WorkloadContext } from "../context.ts";
 import type { JobRates } from "./job-plan.ts";
 import type { NewJob } from "./job-requests.ts";
 
@@ -12,9 +12,12 @@ type MakerRates = JobRates & { readonly delayed: number };
 export const SLOTS: readonly string[] = ["s1", "s2", "s3"];
 /** The delays of new, released and rescheduled messages. */
 export const DELAYS_MS: readonly number[] = [0, 30, 200, 600, 1_500];
-/** Separates the message group from the rest of a body, so that a worker can tell the group. */
-export const GROUP_MARK = "@";
+/** The costs of messages. The largest exceeds every burst, and so leaves a bucket in debt. */
+export const COSTS: readonly number[] = [2, 2, 5, 12, 40];
 
+/** A body ends with its cost and its message group, so that workers and checkers can tell both. */
+const COST_MARK = "$";
+const GROUP_MARK = "@";
 const TTLS_MS = [1, 50, 300, 1_000];
 const MAX_DELAYS_MS = [0, 100, 500];
 const KEEP_RESULT_MS = [200, 2_000];
@@ -59,9 +62,13 @@ export class JobMaker {
       isPartitionable && slot !== undefined ? Math.min(groups, SLOTS.indexOf(slot)) : drawn;
     const group = groupNumber === 0 ? undefined : `g${groupNumber}`;
     this.#made += 1;
+    const hasCost = this.#context.allowsGroupControls && happens(this.#client, rates.cost);
+    const cost = hasCost ? random.pick(COSTS) : undefined;
+    const name = `${origin}-${number}-${this.#made}${cost === undefined ? "" : COST_MARK + cost}`;
     const job: NewJob = {
       queue,
-      body: `${origin}-${number}-${this.#made}${group === undefined ? "" : GROUP_MARK + group}`,
+      body: group === undefined ? name : name + GROUP_MARK + group,
+      cost,
       group,
       slot,
       delayMs: isStandard ? draw(rates.delayed, DELAYS_MS) : undefined,
@@ -79,4 +86,14 @@ export class JobMaker {
     // A duplicate can ask for the result of a replacing message, which records its owner only if it keeps one itself.
     return origin === "send" ? { ...job, keepResultMs: random.pick(KEEP_RESULT_MS) } : job;
   }
+}
+
+/** Returns the cost that the sender of a message has written into its body. */
+export function costIn(body: string): number {
+  return Number.parseInt(body.split(COST_MARK)[1] ?? "1", 10);
+}
+
+/** Returns the name of the message group in a body, or "" if the message has none. */
+export function groupIn(body: string): string {
+  return body.split(GROUP_MARK)[1] ?? "";
 }

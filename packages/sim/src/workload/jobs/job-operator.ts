@@ -11,9 +11,9 @@ import {
   startMoveRequest,
 } from "../admin-requests.ts";
 import { destinationOf, type KnownQueue, type Request } from "../commands.ts";
-import type { Client, WorkloadContext } from "../context.ts";
+import { type Client, happens, type WorkloadContext } from "../context.ts";
 import { drawRedrivePlan } from "../redrive-plans.ts";
-import { drawSettings } from "./draw-jobs.ts";
+import { drawSettings, withCostRates } from "./draw-jobs.ts";
 import { DELAYS_MS, SLOTS } from "./job-maker.ts";
 import { attributesOf, changeRequest, jobRequest } from "./job-requests.ts";
 import { type PeekedMessage, peekAtLeaders } from "./peek-at-leaders.ts";
@@ -46,7 +46,10 @@ export class JobOperator {
     const queue = random.pick(queues);
     const isPartitionable = queue.jobs?.isPartitionable === true;
     if (random.chance(plan.jobs?.rates.settings ?? 0, 10_000)) {
-      const settings = drawSettings(random, { isFifo: queue.fifo !== undefined, isPartitionable });
+      const drawn = drawSettings(random, { isFifo: queue.fifo !== undefined, isPartitionable });
+      const hasCosts =
+        this.#context.allowsGroupControls && happens(this.#client, plan.jobs?.rates.cost);
+      const settings = hasCosts ? withCostRates(drawn) : drawn;
       return setRequest(queue, { jobs: attributesOf(settings, writesOldData) }, ids.next());
     }
     const { purge = 0, redrive = 0, removal = 0 } = plan.jobs?.rates ?? {};

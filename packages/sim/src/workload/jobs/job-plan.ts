@@ -52,6 +52,12 @@ export interface JobRates {
   readonly revive?: number;
   /** A worker completes the messages of a receive with one command. The default is 0. */
   readonly jointCompletion?: number;
+  /** A new message has a cost, or a new rate limit counts costs. This and the next two need feature level 11. */
+  readonly cost?: number;
+  /** A worker postpones a job and holds its group for as long, as it does when a provider throttles a tenant. */
+  readonly throttled?: number;
+  /** A worker that holds a group also resumes it, so that the lift races with the copies of the hold. */
+  readonly lift?: number;
 }
 
 /** The clients that use job control. Their senders and workers take the place of the ordinary ones. */
@@ -63,7 +69,14 @@ export interface JobClientsPlan {
   readonly rates: JobRates;
   /** If set, further clients send parents and children. */
   readonly fanIn?: FanInPlan | undefined;
+  /** What further clients do to whole message groups. Each item is equally likely. */
+  readonly groupActions?: readonly GroupAction[];
 }
+
+/** What an operator can do to a message group. */
+export const GROUP_ACTIONS = ["pause", "resume", "limit", "cancel"] as const;
+/** One of `GROUP_ACTIONS`. */
+export type GroupAction = (typeof GROUP_ACTIONS)[number];
 
 /** The names of all queues of the job workload start with this. */
 export const JOB_QUEUE_PREFIX = "job-";

@@ -62,7 +62,8 @@ export class JobSender {
     const context = this.#context;
     const id = asKeyId(this.#client.ids.next());
     const first = this.#maker.make(queue, "send");
-    for (const job of [first, { ...this.#maker.make(queue, "send"), body: first.body }]) {
+    const second = { ...this.#maker.make(queue, "send"), body: first.body, cost: first.cost };
+    for (const job of [first, second]) {
       const done = (): void => {
         context.busy -= 1;
       };
@@ -114,6 +115,6 @@ export class JobSender {
   }
 }
 
-function hasJobOptions({ priority, ttlMs, slot, keepResultMs }: NewJob): boolean {
-  return (priority ?? ttlMs ?? slot ?? keepResultMs) !== undefined;
+function hasJobOptions({ priority, ttlMs, slot, keepResultMs, cost }: NewJob): boolean {
+  return (priority ?? ttlMs ?? slot ?? keepResultMs ?? cost) !== undefined;
 }

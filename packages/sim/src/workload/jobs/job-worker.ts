@@ -12,7 +12,8 @@ import {
 } from "../commands.ts";
 import { type Client, happens, type WorkloadContext } from "../context.ts";
 import { receiptsOf } from "../worker.ts";
-import { DELAYS_MS, GROUP_MARK, type JobMaker } from "./job-maker.ts";
+import { changeGroupsRequest } from "./group-requests.ts";
+import { DELAYS_MS, groupIn, type JobMaker } from "./job-maker.ts";
 import { FIRST_GROUP } from "./job-plan.ts";
 import {
   completeBatchRequest,
@@ -30,6 +31,7 @@ const INTERRUPT_EVERY = 11;
 const WORK_MS = [0, 10, 40, 150];
 const EXTENSIONS_MS = [0, 100, 600];
 const HOLDS_MS = [50, 400, 1_200];
+const LIFT_DELAYS_MS = [0, 0, 3, 30];
 const POSTPONE_EVERY = 5;
 const FAILURES = ["", "a time-out", "no such order"];
 /** A late worker finishes after this long, which exceeds every visibility timeout of the workload. */
@@ -202,6 +204,7 @@ export class JobWorker {
   #finish(receipt: HeldReceipt): Request {
     const { random, ids } = this.#client;
     if (this.#happens(this.#context.plan.rates.release)) return this.#release(receipt);
+    if (this.#isThrottled(receipt)) return this.#postponeGroup(receipt);
     const length = this.#drawFollowUps();
     const heirs = this.#makeHeirs(receipt);
     if (length + heirs.length === 0 && random.chance(1, 2))
@@ -238,10 +241,10 @@ export class JobWorker {
 
   #release(receipt: HeldReceipt): Request {
     const { random, ids } = this.#client;
-    const { queue, body } = receipt;
+    const { queue } = receipt;
     if (random.chance(1, 8)) return settleRequest("undelivered", queue, [receipt], ids.next());
-    const mayHold = queue.fifo === undefined || body.endsWith(GROUP_MARK + FIRST_GROUP);
-    const holds = mayHold && this.#happens(this.#context.plan.jobs?.rates.hold ?? 0);
+    const holds = mayHold(receipt) && this.#happens(this.#context.plan.jobs?.rates.hold ?? 0);
+    if (holds) this.#mayLift(receipt);
     const release = {
       ms: random.chance(1, 6) ? undefined : random.pick(DELAYS_MS),
       usesRetryPolicy: random.chance(1, 2),
@@ -255,7 +258,37 @@ export class JobWorker {
     return releaseJobRequest(receipt, { isPostponed, ...release }, ids.next());
   }
 
+  #isThrottled(receipt: HeldReceipt): boolean {
+    const { allowsGroupControls, isWellBehaved, plan } = this.#context;
+    const isPossible = allowsGroupControls && !isWellBehaved && mayHold(receipt);
+    return isPossible && happens(this.#client, plan.jobs?.rates.throttled);
+  }
+
+  #postponeGroup(receipt: HeldReceipt): Request {
+    const { random, ids } = this.#client;
+    const ms = random.pick(HOLDS_MS);
+    const release = { ms, holdGroupMs: ms, isPostponed: true, usesRetryPolicy: false, failure: "" };
+    this.#mayLift(receipt);
+    return releaseJobRequest(receipt, release, ids.next());
+  }
+
+  #mayLift({ queue: { id, parent = id }, body }: HeldReceipt): void {
+    const context = this.#context;
+    const { random, ids } = this.#client;
+    const [queue, group] = [context.queues.find((each) => each.id === parent), groupIn(body)];
+    if (queue === undefined || group === "" || !context.allowsGroupControls) return;
+    if (!happens(this.#client, context.plan.jobs?.rates.lift)) return;
+    const resume = changeGroupsRequest(queue, [{ group, action: "resume" }], ids.next());
+    context.later(random.pick(LIFT_DELAYS_MS), () =>
+      context.submit(this.#client, resume, () => undefined),
+    );
+  }
+
   #happens(rate: number): boolean {
     return !this.#context.isWellBehaved && this.#client.random.chance(rate, 10_000);
   }
+}
+
+function mayHold({ queue, body }: HeldReceipt): boolean {
+  return queue.fifo === undefined || groupIn(body) === FIRST_GROUP;
 }

@@ -1,5 +1,5 @@
 /** Finds messages for simulated operators. A message may have changed by the time that their command arrives. */
-import type { MessageView } from "@kqueuey/queue";
+import type { MessageView, QueueMachine } from "@kqueuey/queue";
 import type { SimCluster } from "../../cluster/cluster.ts";
 import { type KnownQueue, partitionOf } from "../commands.ts";
 
@@ -14,17 +14,24 @@ export function peekAtLeaders(
   queue: KnownQueue,
   limit: number,
 ): PeekedMessage[] {
+  return partitionsAtLeaders(cluster, queue).flatMap(({ partition, machine }) =>
+    (machine.peek(partition.id, { order: "all", after: 0, limit })?.messages ?? []).map(
+      (message) => ({ partition, ...message }),
+    ),
+  );
+}
+
+/** Returns each partition of a queue whose group has a leader, with the state of that leader. */
+export function partitionsAtLeaders(
+  cluster: SimCluster,
+  queue: KnownQueue,
+): { readonly partition: KnownQueue; readonly machine: QueueMachine }[] {
   return cluster.activeGroups.flatMap((group) => {
     const machine = cluster.leadingReplica(group)?.machine;
     if (machine === undefined) return [];
     const ids = machine
       .queueIds()
       .filter((id) => (machine.partitions.parentOf(id) ?? id) === queue.id);
-    return ids.flatMap((queueId) =>
-      (machine.peek(queueId, { order: "all", after: 0, limit })?.messages ?? []).map((message) => ({
-        partition: partitionOf(queue, { queueId, group }),
-        ...message,
-      })),
-    );
+    return ids.map((queueId) => ({ partition: partitionOf(queue, { queueId, group }), machine }));
   });
 }

@@ -28,7 +28,7 @@ export class Consumer {
     this.#context = context;
     this.#client = client;
     this.#plan = plan;
-    this.#maker = new MessageMaker(context.topics, client);
+    this.#maker = new MessageMaker(context, client);
   }
 
   run(): void {
@@ -72,13 +72,14 @@ export class Consumer {
     const topic = catalogue.subscriptions.topic(random.pick(topics.topics).name);
     if (topic === undefined) return undefined;
     const message = this.#maker.make("follow-up-event");
-    const { delayMs, priority, ttlMs } = message;
+    const { delayMs, priority, ttlMs, cost } = message;
     const followUp = {
       target: topic.entry.queueId,
       isFifo: topics.isFifo,
       delayMs,
       priority,
       ttlMs,
+      cost,
     };
     const fields = {
       lease: { sequence: sequence(receipt.sequence), token: fencingToken(receipt.token) },

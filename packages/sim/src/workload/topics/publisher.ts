@@ -30,7 +30,7 @@ export class Publisher {
   constructor(context: TopicContext, client: Client) {
     this.#context = context;
     this.#client = client;
-    this.#maker = new MessageMaker(context.topics, client);
+    this.#maker = new MessageMaker(context, client);
   }
 
   run(): void {

@@ -93,6 +93,8 @@ export interface TopicRates {
   readonly delayed?: number;
   readonly priority?: number;
   readonly ttl?: number;
+  /** A message has a cost, once the cluster has feature level 11. The default is 0. */
+  readonly cost?: number;
   /** A subscription is made through the native API, and so keeps its copies from feature level 10. The default is 0. */
   readonly native?: number;
 }
