@@ -55,9 +55,9 @@ export const FIFO_BUGS: readonly PlantedBug[] = [
       },
       {
         file: "queue/src/apply/receives/receive-fifo.ts",
-        find: "    call.leased.add(page, position);\n  }\n  return true;",
+        find: "position, allowance);\n  }\n  return true;",
         replace:
-          "    call.leased.add(page, position);\n  }\n  if (fifo.groups.ticket(group) > 0) fifo.groups.leaveRound(group);\n  return true;",
+          "position, allowance);\n  }\n  if (fifo.groups.ticket(group) > 0) fifo.groups.leaveRound(group);\n  return true;",
       },
     ],
     caughtBy: ["group-lock", "fifo-order"],

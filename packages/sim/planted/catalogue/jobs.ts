@@ -281,8 +281,8 @@ const DELIVERY_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/limits/delivery-limits.ts",
-        find: "core.now, 1);\n  jobs.bucketTimers.set(bucket, bucket.idleAt);",
-        replace: "core.now, 1);\n  jobs.bucketTimers.set(bucket, core.now + 1);",
+        find: "? 1 : cost);\n  jobs.bucketTimers.set(bucket, bucket.idleAt);",
+        replace: "? 1 : cost);\n  jobs.bucketTimers.set(bucket, core.now + 1);",
       },
     ],
     caughtBy: ["delivery-limits"],

@@ -68,7 +68,7 @@ export const RARE_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/leases/settle.ts",
-        find: "    page.queue.fifo === undefined &&\n",
+        find: "    queue.fifo === undefined &&\n",
         replace: "",
       },
     ],
