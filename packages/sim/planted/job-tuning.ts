@@ -8,6 +8,10 @@ import { withDataGroups, withFaults, withLoad } from "./tuning.ts";
 export interface JobTuning {
   readonly settings?: JobSettings;
   readonly retentionMs?: number;
+  /** Makes the main queue a FIFO queue. */
+  readonly isFifo?: true;
+  /** The number of message groups. The default is 2. */
+  readonly groups?: number;
   readonly clients?: Partial<Omit<JobClientsPlan, "rates">>;
   readonly jobRates?: Partial<JobRates>;
   readonly rates?: Partial<WorkloadPlan["rates"]>;
@@ -24,10 +28,13 @@ const VISIBILITY_TIMEOUT_MS = 500;
 /** Returns a fault-free plan in which only the job workload has clients. Its main queue is in a data group. */
 export function withJobLoad(plan: Plan, tuning: JobTuning): Plan {
   const plain = plainWorkload(VISIBILITY_TIMEOUT_MS);
-  const jobs = { settings: {}, groups: 2, isPartitionable: false };
+  const { groups = 2 } = tuning;
+  const jobs = { settings: {}, groups, isPartitionable: false };
+  const fifo = { groups, deduplicationScope: "messageGroup", repeatedIds: 0, attempts: 0 } as const;
   const main = {
     ...plainQueue("job-main", VISIBILITY_TIMEOUT_MS),
     ...(tuning.hasDeadLetters && { maximumReceives: 1, deadLetterQueue: 1 }),
+    ...(tuning.isFifo && { fifo }),
     ...(tuning.retentionMs !== undefined && { retentionMs: tuning.retentionMs }),
     jobs: { ...jobs, settings: tuning.settings ?? {} },
   };
@@ -56,6 +63,19 @@ export function withJobLoad(plan: Plan, tuning: JobTuning): Plan {
       ...tuning.load,
     },
   };
+}
+
+/** Creates the main queue of the job workload with two partitions, and keeps changing their number. */
+export function withPartitionedJobs(plan: Plan, tuning: JobTuning, keyed = 0): Plan {
+  const base = withJobLoad(plan, tuning);
+  const [main, ...others] = base.jobs?.queues ?? [];
+  if (base.jobs === undefined || main?.jobs === undefined) return base;
+  const queues = [
+    { ...main, partitions: 2, jobs: { ...main.jobs, isPartitionable: true } },
+    ...others,
+  ];
+  const partitions = { countMax: 3, changePauseMs: 1_000, keyed, anonymous: 0 };
+  return { ...base, jobs: { ...base.jobs, queues, partitions } };
 }
 
 /** Restarts one node after another, so that every group fails over. */

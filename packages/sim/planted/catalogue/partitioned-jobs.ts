@@ -1,22 +1,8 @@
 /** Planted bugs in the slots, group limits, holds and results of partitioned queues. */
-import type { Plan } from "../../src/plan.ts";
 import type { PlantedBug } from "../bug.ts";
-import { type JobTuning, withJobLoad } from "../job-tuning.ts";
+import { withPartitionedJobs } from "../job-tuning.ts";
 
 const SLOTS = { jobRates: { slot: 8_000 }, rates: { delayed: 8_000 } };
-
-/** Creates the main queue of the job workload with two partitions, and keeps changing their number. */
-function partitioned(plan: Plan, tuning: JobTuning, keyed = 0): Plan {
-  const base = withJobLoad(plan, tuning);
-  const [main, ...others] = base.jobs?.queues ?? [];
-  if (base.jobs === undefined || main?.jobs === undefined) return base;
-  const queues = [
-    { ...main, partitions: 2, jobs: { ...main.jobs, isPartitionable: true } },
-    ...others,
-  ];
-  const partitions = { countMax: 3, changePauseMs: 1_000, keyed, anonymous: 0 };
-  return { ...base, jobs: { ...base.jobs, queues, partitions } };
-}
 
 /** The planted bugs in job control on partitioned queues. */
 export const PARTITIONED_JOB_BUGS: readonly PlantedBug[] = [
@@ -31,7 +17,7 @@ export const PARTITIONED_JOB_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["partitioned-jobs"],
-    plan: (plan) => partitioned(plan, SLOTS),
+    plan: (plan) => withPartitionedJobs(plan, SLOTS),
     seedsMax: 6,
   },
   {
@@ -45,7 +31,7 @@ export const PARTITIONED_JOB_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["partitioned-jobs"],
-    plan: (plan) => partitioned(plan, SLOTS),
+    plan: (plan) => withPartitionedJobs(plan, SLOTS),
     seedsMax: 6,
   },
   {
@@ -59,7 +45,7 @@ export const PARTITIONED_JOB_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["partitioned-jobs"],
-    plan: (plan) => partitioned(plan, SLOTS, 5_000),
+    plan: (plan) => withPartitionedJobs(plan, SLOTS, 5_000),
     seedsMax: 6,
   },
   {
@@ -73,7 +59,7 @@ export const PARTITIONED_JOB_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["partitioned-jobs"],
-    plan: (plan) => partitioned(plan, SLOTS, 5_000),
+    plan: (plan) => withPartitionedJobs(plan, SLOTS, 5_000),
     seedsMax: 6,
   },
   {
@@ -87,7 +73,7 @@ export const PARTITIONED_JOB_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["partitioned-jobs"],
-    plan: (plan) => partitioned(plan, { jobRates: { slot: 8_000, followUp: 4_000 } }),
+    plan: (plan) => withPartitionedJobs(plan, { jobRates: { slot: 8_000, followUp: 4_000 } }),
     seedsMax: 6,
   },
   {
@@ -102,7 +88,7 @@ export const PARTITIONED_JOB_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["partitioned-jobs"],
     plan: (plan) =>
-      partitioned(plan, { ...SLOTS, clients: { operators: 2 }, load: { workers: 1 } }),
+      withPartitionedJobs(plan, { ...SLOTS, clients: { operators: 2 }, load: { workers: 1 } }),
     seedsMax: 6,
   },
   {
@@ -117,7 +103,7 @@ export const PARTITIONED_JOB_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["partitioned-jobs"],
     plan: (plan) =>
-      partitioned(plan, {
+      withPartitionedJobs(plan, {
         settings: { groupLimit: { inFlight: 0, rate: { count: 2, perMs: 1_000, burst: 50 } } },
       }),
     seedsMax: 6,
@@ -133,7 +119,8 @@ export const PARTITIONED_JOB_BUGS: readonly PlantedBug[] = [
       },
     ],
     caughtBy: ["partitioned-jobs"],
-    plan: (plan) => partitioned(plan, { jobRates: { hold: 3_000 }, rates: { release: 3_000 } }),
+    plan: (plan) =>
+      withPartitionedJobs(plan, { jobRates: { hold: 3_000 }, rates: { release: 3_000 } }),
     seedsMax: 6,
   },
   {
@@ -148,7 +135,7 @@ export const PARTITIONED_JOB_BUGS: readonly PlantedBug[] = [
     ],
     caughtBy: ["results"],
     plan: (plan) =>
-      partitioned(plan, {
+      withPartitionedJobs(plan, {
         hasDeadLetters: true,
         clients: { operators: 4 },
         jobRates: { result: 10_000 },
