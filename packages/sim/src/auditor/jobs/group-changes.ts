@@ -1,4 +1,4 @@
-/** Decodes and merges the command that pauses, resumes and limits message groups, independently of the state machine. */
+/** Decodes and merges the pauses, resumes and limits of message groups, independently of the state machine. */
 import type { ByteReader } from "@kqueuey/base";
 import {
   type JobAttributes,

@@ -80,8 +80,8 @@ export function wakeGroups({ jobs, fifo }: Queue, time: number): void {
 }
 
 /**
- * Applies changed limits and pauses. A new rate of the queue ends its debt. The parked FIFO groups that may have a lease
- * now return to the rotation, in the order in which the attributes name them.
+ * Applies changed limits and pauses. A new rate of the queue ends its debt. The parked FIFO groups that may have a
+ * lease now return to the rotation, in the order in which the attributes name them.
  */
 export function reviewLimits(queue: Queue, before: JobAttributes, at: Moment): void {
   const { wakeups } = queue.jobs;
