@@ -1,6 +1,6 @@
 /** Tests that a message keeps its cost on every path into a queue, and that the queue's rate charges that cost. */
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import type { ClusterClient, NewQueueAttributes, QueueHandle } from "../index.ts";
+import type { ClusterClient, Message, NewQueueAttributes, QueueHandle } from "../index.ts";
 import { type InProcessCluster, startTestCluster } from "../testing/index.ts";
 
 const COST = 12_000;
@@ -24,7 +24,7 @@ beforeAll(async () => {
 });
 afterAll(() => kq.stop());
 
-async function receiveOne(queue: QueueHandle) {
+async function receiveOne(queue: QueueHandle): Promise<Message> {
   const [message] = await queue.receive({ maxMessages: 1, waitMs: 5_000 });
   if (message === undefined) throw new Error(`queue ${queue.name} has no message`);
   return message;

@@ -1,6 +1,6 @@
 /**
- * Runs 100 tenants against a provider that allows 1,000,000 tokens per minute, in virtual time. The provider has a token
- * bucket of its own, which holds a minute's worth. The jobs cost from 200 to 50,000, and the default burst is 833.
+ * Runs 100 tenants against a provider that allows 1,000,000 tokens per minute, in virtual time. The provider has its
+ * own token bucket, which holds a minute's worth. The jobs cost from 200 to 50,000, and the default burst is 833.
  */
 import { expect, test } from "vitest";
 import { startJobCluster } from "../../test/job-cluster.ts";

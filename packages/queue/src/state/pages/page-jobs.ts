@@ -227,7 +227,7 @@ function hasOwnState(job: Job): boolean {
   );
 }
 
-/** Compares two records, apart from their attempts, the amounts of their costs, and the times of their times to live. */
+/** Compares two records, apart from their attempts and from the values that the page keeps in columns. */
 function hasSameOptions(a: Job, b: Job): boolean {
   let field: keyof Job;
   for (field in b) {
