@@ -19,6 +19,8 @@ const RULES: RulesOf<CancelAllOptions> = {
   deadLetters: oneOf(true, false),
 };
 
+const OVERRIDES = { newFeature: "cancellations of message groups" } as const;
+
 /** Implements `QueueHandle.cancelAll`. */
 export async function cancelAll(
   calls: QueueCalls,
@@ -40,7 +42,7 @@ export async function cancelAll(
         );
       const request = { groupId, running, deadLetters, cursor, ...calls.head() };
       const options = { signal, timeoutMs: timeoutMs && timeoutMs - elapsedMs };
-      const page = await calls.execute("cancelMessages", request, options);
+      const page = await calls.execute("cancelMessages", request, options, OVERRIDES);
       counts.cancelled += page.cancelled;
       counts.running += page.running;
       counts.moving += page.moving;
