@@ -7,7 +7,6 @@ import type { TenantJob } from "./tenant-jobs.ts";
 
 /** One step of a cancellation ends at most 1,000 messages of a partition. */
 const LARGE_TENANT_JOBS = 1_100;
-const HEAD_START_MS_MAX = 150;
 /** The jobs of the others wait for this long, so that they are stored while the cancellation passes them. */
 const OTHERS_DELAY_MS = 1_000;
 const DEATH_WAIT_MS = 5_000;
@@ -24,7 +23,7 @@ interface Removal {
 
 /** Cancels the jobs of a new tenant beside those of a paused neighbour and those without a group. */
 export async function runCancelRound(context: TenantContext, round: number): Promise<void> {
-  const { stack, random, jobs, plan, freeQueue: queue } = context;
+  const { random, jobs, plan, freeQueue: queue } = context;
   const operator = context.operator("cancel");
   const [groupId, neighbour] = [context.newTenant(), context.newTenant()];
   const letters = random.chance(1, 2)
@@ -43,13 +42,13 @@ export async function runCancelRound(context: TenantContext, round: number): Pro
     "postpone",
   );
   try {
-    await context.send(operator, live);
     if (!plan.isFifo) {
       const ungrouped = jobs.create(2, queue, undefined);
       await context.send(operator, ungrouped, { delayMs: OTHERS_DELAY_MS });
       for (const job of ungrouped) job.isDue = true;
     }
-    await stack.sleep(random.between(0, HEAD_START_MS_MAX));
+    await context.send(operator, live);
+    if (!isLarge) await context.mostlyAwaitStart(live);
     await cancel(context, { operator, groupId, live, letters });
     if (isLarge) context.count("cancellationsInSteps");
   } finally {

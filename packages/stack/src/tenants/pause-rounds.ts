@@ -2,8 +2,6 @@
 import type { TenantContext } from "./tenant-context.ts";
 
 const BACKLOG = 10;
-/** The longest time for which the workers may run the backlog before the pause. */
-const HEAD_START_MS_MAX = 60;
 /** A longer pause outlasts the time for which a worker keeps a prefetched job. */
 const PAUSES_MS = [100, 1_000];
 /** The hold may never come, because the lease of its job can expire first. */
@@ -20,10 +18,11 @@ export async function runPauseRound(context: TenantContext): Promise<void> {
   const groupId = context.newTenant();
   const backlog = jobs.create(BACKLOG, queue, groupId);
   await context.send(operator, backlog);
-  await stack.sleep(random.between(0, HEAD_START_MS_MAX));
+  await context.mostlyAwaitStart(backlog);
   context.disturb(operator, queue, "pauseGroup");
   await operator.client.pauseGroup(queue, groupId);
 
+  const unstarted = backlog.filter(({ hasStarted }) => !hasStarted);
   const later = jobs.create(2, queue, groupId);
   for (const job of later) job.ban = { check: "paused-groups", attempts: 0 };
   const [before] = await Promise.all([
@@ -31,7 +30,6 @@ export async function runPauseRound(context: TenantContext): Promise<void> {
     context.send(operator, later),
   ]);
   const isLeased = (body: string): boolean => before.get(body)?.state === "in_flight";
-  const hasPrefetched = backlog.some(({ body, hasStarted }) => isLeased(body) && !hasStarted);
   for (const job of backlog) {
     const attempts = before.get(job.body)?.attempts;
     if (attempts !== undefined) job.ban = { check: "paused-groups", attempts };
@@ -43,7 +41,8 @@ export async function runPauseRound(context: TenantContext): Promise<void> {
     if (after.get(body)?.state === "in_flight" && !isLeased(body))
       context.findings.report("paused-groups", `job ${body} of ${groupId} has been leased`);
   context.count("pausedGroups");
-  if (hasPrefetched) context.count("pausesWithPrefetchedJobs");
+  if (unstarted.some(({ body, hasStarted }) => hasStarted || isLeased(body)))
+    context.count("pausesWithPrefetchedJobs");
   await context.resume(operator, queue, groupId);
 }
 

@@ -20,6 +20,7 @@ export const TENANT_PREFIX = "tenants";
 /** An operator who has lost a response retries after this time, by when partitions or leaders may have changed. */
 const RETRY_AFTER_MS = 300;
 const CRASH_MS = 400;
+const START_WAIT_MS = 500;
 const PEEK_LIMIT = 100;
 /** The log entry of a batch must fit the smallest WAL segments. */
 const BATCH_SIZE = 100;
@@ -97,6 +98,12 @@ export class TenantContext {
         })),
       );
     }
+  }
+
+  /** Usually waits until a worker has started one of these jobs, so that the next call meets jobs in flight. */
+  async mostlyAwaitStart(jobs: readonly TenantJob[]): Promise<void> {
+    if (jobs.length > 0 && this.random.chance(4, 5))
+      await this.stack.until(() => jobs.some(({ hasStarted }) => hasStarted), START_WAIT_MS);
   }
 
   /** Resumes a tenant, whose jobs must then finish. */

@@ -21,10 +21,10 @@ export interface TenantJob {
   hasFinished: boolean;
 }
 
-const WORK_MS = 25;
+const WORK_MS = 80;
 /** A hold lasts longer than any run. */
 const HOLD_MS = 86_400_000;
-const POSTPONEMENT = new Postpone({ delayMs: 200 });
+const POSTPONEMENT = new Postpone({ delayMs: 300 });
 const DEATH = new DeadLetter("this job is meant to die");
 // A dead letter stores the stack trace, whose paths would make a simulated run depend on the location of the code.
 DEATH.stack = DEATH.message;
