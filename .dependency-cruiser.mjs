@@ -67,7 +67,7 @@ const FOLDERS = {
     "args process render contexts errors cluster certificates completion backups dev doctor init move outbox statefulset work commands",
   "sim/src":
     "disk faults history cluster workload auditor checkers ageing outages plans report nemesis shrink traffic campaign",
-  "stack/src": "cluster checks workload dead-letters fan-in incidents run",
+  "stack/src": "cluster checks workload dead-letters fan-in tenants incidents run",
   "console/src": "text api stats health components attributes messages shell pages",
   "console/src/pages":
     "cluster dead-letters find groups message queues schedules topics workers overview queue",
