@@ -15,7 +15,7 @@ export interface RateValue {
   readonly count: number;
   readonly perMs: number;
   readonly burst: number;
-  readonly unit?: string;
+  readonly unit?: string | undefined;
 }
 
 /** A limit on deliveries. An `inFlight` of 0 does not limit the concurrency. */

@@ -2,7 +2,22 @@
  * The reference implementation of the waits that busy message groups add to their turns, from feature level 11. Every
  * function counts the leases from all messages of the queue. The messages without a group count as the group "".
  */
-import type { Message, Queue } from "./model.ts";
+
+/** The part of the model's queue that the waits depend on. */
+interface Queue {
+  readonly live: ReadonlyMap<number, { readonly state: string; readonly group: string }>;
+  readonly turns: Map<string, number>;
+  readonly nextToken: number;
+}
+
+/** The part of the model's message that the waits depend on. */
+interface Message {
+  readonly queue: Queue;
+  readonly group: string;
+  readonly grant:
+    | { readonly token: number; readonly grantedAt: number; readonly deadlines: readonly number[] }
+    | undefined;
+}
 
 /** The longest wait of the messages without a group, in deliveries. */
 export const UNGROUPED_WAIT_MAX = 4;
