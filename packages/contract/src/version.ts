@@ -159,7 +159,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 25,
-    schemas: "a515cb67069f9d44",
+    schemas: "2ccd33ec80492a23",
     summary:
       "Findings, GetQueueHealth, the failed messages of a queue, " +
       "selections and exact counts of dead letters, what a move task has left, " +
