@@ -46,7 +46,7 @@ export async function runPauseRound(context: TenantContext): Promise<void> {
   await context.resume(operator, queue, groupId);
 }
 
-/** Lifts a hold as soon as any partition shows it, while its copies may still be on their way to the others. */
+/** Lifts a hold once one partition shows it, while its copies may still be on their way to the others. */
 export async function runHoldRound(context: TenantContext): Promise<void> {
   const { stack, random, jobs } = context;
   const queue = random.pick([context.freeQueue, context.freeQueue, context.limitedQueue]);

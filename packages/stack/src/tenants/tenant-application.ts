@@ -1,6 +1,6 @@
 /**
  * An application whose operators pause, resume, limit and remove tenants while workers run their jobs. Each round takes
- * new tenants. A failed call may still take effect, so it ends its round, and nothing more is expected of those tenants.
+ * new tenants. A failed call may still take effect, so it ends its round, and those tenants are not checked again.
  */
 import { unfinished } from "@kqueuey/sim";
 import type { AppProcess } from "../cluster/app-process.ts";

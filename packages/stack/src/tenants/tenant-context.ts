@@ -135,7 +135,7 @@ export class TenantContext {
 
   /**
    * Sometimes loses the response to the operator's next call of `method`. Before the retry, the partitions of the queue
-   * change or its leader crashes, if the plan says so. Independent times would rarely meet a call of a few milliseconds.
+   * change or its leader crashes, if the plan says so. Independent times would rarely meet so short a call.
    */
   disturb({ name }: Operator, queue: string, method: string, onLoss?: () => void): void {
     const { stack, random, plan } = this;
