@@ -1,4 +1,4 @@
-/** Runs tuned plans and the newest recorded regressions through the simulator. Campaigns run the plans of seeds. */
+/** Runs tuned plans and the newest recorded regression through the simulator. Campaigns run the plans of seeds. */
 
 import { describe, expect, test } from "vitest";
 import { withJobLoad, withRestarts } from "../planted/job-tuning.ts";

@@ -8,10 +8,10 @@ interface SavedPlan {
   readonly plan: Plan;
 }
 
-const NEWEST_COUNT = 5;
+const NEWEST_COUNT = 1;
 const all = readRegressions(ENGINE_SIMULATOR);
 
-/** The last entries of `seeds/regressions.json`, which the gate replays. */
+/** The end of `seeds/regressions.json`, which the gate replays. One plan can take a minute. */
 export const NEWEST_PLANS: readonly SavedPlan[] = all.slice(-NEWEST_COUNT);
 
 /** The other entries, which only the full suite replays. */
