@@ -190,3 +190,21 @@ test("a subscription's store needs a right only if it has letters of the queue",
   expect(await call("CancelMessages", { ...request, queue: "own-late" })).toMatchObject(DENIED);
   expect((await bench.describe("foreign")).available).toBe(1);
 });
+
+test("an earlier store with letters of the queue needs a right, and a cursor does not reveal it", async () => {
+  const { bench, withRights } = await open();
+  await bench.send("own", [message("dead", { groupId: "acme" })]);
+  await bench.failAll("own");
+  await bench.create("next");
+  await bench.set("own", { deadLetter: { queue: "next", maximumReceives: 1 } });
+  await bench.send("own", [message("live", { groupId: "acme" })]);
+  const request = { queue: "own", groupId: "acme", deadLetters: true };
+  const withoutStore = await withRights("receive:own", "receive:next");
+  expect(await withoutStore("CancelMessages", request)).toMatchObject(DENIED);
+  const call = await withRights("receive:own*", "receive:next");
+  const { cursor = "" } = await call("CancelMessages", request);
+  const refusal = await withoutStore("CancelMessages", { ...request, cursor });
+  expect(refusal).toMatchObject(DENIED);
+  expect(JSON.stringify(refusal)).not.toContain("own-failed");
+  expect(await bench.stored("own")).toEqual(["live"]);
+});

@@ -1,11 +1,5 @@
 /** Decides which dead letters a name means, and counts them. docs/internals/dead-letters.md has the table. */
-import {
-  errorWithReason,
-  formatCount,
-  KQueueyError,
-  managedQueueNameOf,
-  ownerOfManagedQueue,
-} from "@kqueuey/contract";
+import { errorWithReason, formatCount, KQueueyError, ownerOfManagedQueue } from "@kqueuey/contract";
 import type { CatalogueEntry, QueueMachine } from "@kqueuey/queue";
 import type { CallContext } from "../call-context.ts";
 import { ignoreNotFound, queueNotFound } from "../calls/engine-call.ts";
@@ -22,6 +16,7 @@ import { sourceQueuesOf } from "./dead-letter-sources.ts";
 import { nameOfOwner } from "./ownership.ts";
 import { selectionOf } from "./selection.ts";
 import { countStore, type SourceCount, type StoreCounts, totalOf } from "./store-counts.ts";
+import { storesOf } from "./stores.ts";
 
 /** One call of `describeDeadLetters`. */
 interface Call {
@@ -113,25 +108,6 @@ async function describeOwn(
   );
   const own = counts && describeRows(call, counts, ownRows(counts), source.name);
   return { ...(own ?? WITHOUT_STORE), elsewhere };
-}
-
-/**
- * Returns the names of the queues that store the dead letters of a queue and of its subscriptions. The managed queue
- * stays the current store after `attempts` is turned off, because it keeps its dead letters.
- */
-export function storesOf(
-  catalogue: QueueMachine,
-  { queueId, name }: CatalogueEntry,
-): { readonly current: string | undefined; readonly all: readonly string[] } {
-  const policy = catalogue.attributes(queueId)?.deadLetter;
-  const own = [
-    policy && catalogue.catalogueEntry(policy.queueId),
-    catalogue.findQueue(managedQueueNameOf(name)),
-  ].flatMap((entry) => (entry?.state === "active" ? entry.name : []));
-  const ofSubscriptions = catalogue.subscriptions
-    .ofQueue(name)
-    .flatMap(({ deadLetterQueue }) => catalogue.findQueue(deadLetterQueue)?.name ?? []);
-  return { current: own[0], all: [...new Set([...own, ...ofSubscriptions])] };
 }
 
 function describeRows(

@@ -197,6 +197,23 @@ test.each([1, 3])(
   },
 );
 
+test.each([1, 3])(
+  "the letters in an earlier store with %i partitions are deleted and counted",
+  async (count) => {
+    const bench = new CancelBench();
+    await bench.share("earlier", ["q", "beta"], count);
+    await bench.sendTo("q", "acme", ["own1", "own2"]);
+    await bench.sendTo("q", "other", ["other group"]);
+    await bench.sendTo("beta", "acme", ["other source"]);
+    for (const queue of ["q", "beta"]) await bench.failAll(queue);
+    await bench.create("failed");
+    await bench.set("q", { deadLetter: { queue: "failed", maximumReceives: 1 } });
+    const counts = await bench.cancelAll({ ...ACME, deadLetters: true }, { losesResponses: true });
+    expect(counts).toEqual({ ...NOTHING, cancelled: 2 });
+    expect(await bench.stored("earlier")).toEqual(["other group", "other source"]);
+  },
+);
+
 test("a recreated queue does not delete the letters of its predecessor", async () => {
   const bench = new CancelBench();
   await bench.share("failed", ["q"]);

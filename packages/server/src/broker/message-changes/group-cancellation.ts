@@ -10,6 +10,7 @@
 import { ByteWriter, must, toHex } from "@kqueuey/base";
 import { KQueueyError, ownerOfManagedQueue } from "@kqueuey/contract";
 import {
+  queueId as asQueueId,
   type CatalogueEntry,
   encodeCancelMatching,
   keyOfSource,
@@ -26,9 +27,9 @@ import { holdersOf } from "../calls/holders.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
 import { contentOfValues } from "../calls/request-ids.ts";
 import type { CancelApi, CancelledPage, CancelQuery, StoreAccess } from "../cancel-api.ts";
-import { storesOf } from "../dead-letters/description.ts";
 import { ownerOf } from "../dead-letters/ownership.ts";
 import { oldLeaderError, readSources } from "../dead-letters/store-counts.ts";
+import { findEarlierStores, storesOf } from "../dead-letters/stores.ts";
 import { digestOf } from "../messages/digests.ts";
 import { keyOf } from "../messages/fifo-messages.ts";
 import { TopicCatalogue } from "../topics/topic-catalogue.ts";
@@ -47,8 +48,6 @@ interface Call {
   readonly context: CallContext;
   readonly catalogue: QueueMachine;
   readonly queue: CatalogueEntry;
-  /** The other queues that have a pass, by ascending id. */
-  readonly stores: readonly CatalogueEntry[];
   readonly query: CancelQuery;
   readonly access: StoreAccess | undefined;
 }
@@ -65,10 +64,13 @@ export async function cancelMessages(
   const queue = catalogue.findQueue(name);
   if (queue?.state !== "active") throw queueNotFound(name);
   checkIsNotManaged(name);
-  const stores = query.includesDeadLetters ? otherStoresOf(catalogue, queue, access) : [];
-  const call = { calls, context, catalogue, queue, stores, query, access };
+  const call = { calls, context, catalogue, queue, query, access };
   const cursor = await openCursor(call);
+  const stores = query.includesDeadLetters ? otherStoresOf(call, cursor) : [];
   const counts = { cancelled: 0, running: 0, moving: 0 };
+  // A repeat of this call would not find an earlier store that it has emptied, and would lose that count.
+  if (query.cursor === "" && cursor.earlierStores.length > 0)
+    return { ...counts, cursor: formatCursor(cursor) };
   let { pass } = cursor;
   for (let steps = 0; ; steps++) {
     const [range, ...later] = pass.ranges;
@@ -80,7 +82,8 @@ export async function cancelMessages(
       pass = await openPass(call, must(store, "the store of the next pass"));
       continue;
     }
-    const { next, ...step } = await proposeStep(call, { ...cursor, pass }, range);
+    const scanned = [queue, ...stores].find(({ queueId }) => queueId === pass.queueId);
+    const { next, ...step } = await proposeStep(call, scanned, { ...cursor, pass }, range);
     counts.cancelled += step.cancelled;
     counts.running += step.running;
     counts.moving += step.moving;
@@ -95,16 +98,23 @@ function checkIsNotManaged(name: string): void {
   throw new KQueueyError("INVALID_ARGUMENT", text);
 }
 
-/** The current store is authorized at once, so that a caller without the right to it cancels nothing. */
+/**
+ * Returns the other queues that have a pass, by ascending id. The current store and the earlier ones are authorized at
+ * once, so that a caller without the right to them cancels nothing.
+ */
 function otherStoresOf(
-  catalogue: QueueMachine,
-  queue: CatalogueEntry,
-  access: StoreAccess | undefined,
+  { catalogue, queue, access }: Call,
+  { earlierStores }: ScanCursor,
 ): readonly CatalogueEntry[] {
   const { current, all } = storesOf(catalogue, queue);
   if (current !== undefined) access?.check(current);
-  return all
-    .flatMap((name) => catalogue.findQueue(name) ?? [])
+  const earlier = earlierStores.flatMap((id) => catalogue.catalogueEntry(asQueueId(id)) ?? []);
+  // A caller can put any id into a cursor, so the error must not name the queue.
+  if (earlier.some(({ name }) => access?.allows(name) === false)) {
+    const text = `the cursor covers an earlier dead-letter queue of ${queue.name}, on which this access key lacks the right receive: start a new cancellation`;
+    throw new KQueueyError("ACCESS_DENIED", text);
+  }
+  return [...all.flatMap((name) => catalogue.findQueue(name) ?? []), ...earlier]
     .filter(({ queueId, state }) => queueId !== queue.queueId && state === "active")
     .sort((one, other) => one.queueId - other.queueId);
 }
@@ -114,7 +124,7 @@ function isAfter({ queue }: Call, storeId: number, pass: ScanPass): boolean {
 }
 
 async function openCursor(call: Call): Promise<ScanCursor> {
-  const { calls, context, queue } = call;
+  const { calls, context, catalogue, queue, access } = call;
   const { groupId, includesRunning, includesDeadLetters, cursor } = call.query;
   const fields = [queue.name, groupId, includesRunning, includesDeadLetters];
   const checksum = contentOfValues(fields, nodeCrc32) >>> 0;
@@ -123,7 +133,13 @@ async function openCursor(call: Call): Promise<ScanCursor> {
       context.requestId === undefined
         ? calls.host.randomBytes(SCAN_ID_BYTES)
         : digestOf(JSON.stringify([context.requestId, ...fields]), SCAN_ID_BYTES);
-    return { scanId, queueId: queue.queueId, checksum, pass: await openPass(call, queue) };
+    const pass = await openPass(call, queue);
+    const earlier = includesDeadLetters
+      ? await findEarlierStores(calls, context, catalogue, queue)
+      : [];
+    for (const { name } of earlier) access?.check(name);
+    const earlierStores = earlier.map(({ queueId }) => queueId);
+    return { scanId, queueId: queue.queueId, checksum, earlierStores, pass };
   }
   const parsed = parseCursor(cursor, checksum);
   if (parsed.queueId !== queue.queueId) throw deletedError(queue.name);
@@ -182,12 +198,12 @@ function selectSources(
 /** A partition that has drained, or a store that has been deleted or replaced, has nothing left to cancel. */
 async function proposeStep(
   call: Call,
+  scanned: CatalogueEntry | undefined,
   { scanId, pass }: ScanCursor,
   { queueId, from, end }: ScanRange,
 ): Promise<ScanProgress> {
   const { calls, queue, query } = call;
   const nothing = { next: end, cancelled: 0, running: 0, moving: 0 };
-  const scanned = [queue, ...call.stores].find((entry) => entry.queueId === pass.queueId);
   const holder = scanned && holdersOf(scanned).find((each) => each.queueId === queueId);
   if (scanned === undefined || holder === undefined) return nothing;
   if (scanned !== queue) call.access?.check(scanned.name);

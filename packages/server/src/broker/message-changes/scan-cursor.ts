@@ -31,6 +31,8 @@ export interface ScanCursor {
   readonly queueId: number;
   /** A checksum of the query. A cursor would skip messages if it were used with another one. */
   readonly checksum: number;
+  /** The ids of the earlier dead-letter queues in which the first call has found letters of the queue. */
+  readonly earlierStores: readonly number[];
   readonly pass: ScanPass;
 }
 
@@ -41,6 +43,7 @@ const CURSOR = struct<ScanCursor>({
   scanId: raw(SCAN_ID_BYTES),
   queueId: u48,
   checksum: u32,
+  earlierStores: list(u16, u48),
   pass: struct<ScanPass>({
     queueId: u48,
     ranges: list(u16, struct<ScanRange>({ queueId: u48, from: u48, end: u48 })),
