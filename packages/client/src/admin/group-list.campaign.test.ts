@@ -59,6 +59,7 @@ describe.each(QUEUE_KINDS)("a %s queue", (kind) => {
       { messages: 0, limitedBy: "hold" },
     ]);
     expect((await client.listGroups(name, { groupId: "g1" })).groups).toEqual([]);
-    await expect(client.listGroups(name, { groupId: "" })).rejects.toThrow("a non-empty string");
+    for (const groupId of ["", "held\n"])
+      await expect(client.listGroups(name, { groupId })).rejects.toThrow("1 to 128 characters");
   });
 });

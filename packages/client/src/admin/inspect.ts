@@ -32,6 +32,7 @@ import {
   checkQueueName,
   integerInRange,
   invalidValue,
+  isId,
   isString,
   oneOf,
   type RulesOf,
@@ -85,10 +86,7 @@ const FIND: RulesOf<FindOptions> = {
   untilMs: integerInRange({ min: 1, max: Number.MAX_SAFE_INTEGER }),
   cursor: isString,
 };
-const GROUPS: RulesOf<ListGroupsOptions> = {
-  ...CALL_RULES,
-  groupId: (id) => (typeof id === "string" && id !== "" ? undefined : "a non-empty string"),
-};
+const GROUPS: RulesOf<ListGroupsOptions> = { ...CALL_RULES, groupId: isId };
 const WORKERS: RulesOf<ListWorkersOptions> = { ...CALL_RULES, after: isString };
 const HISTORY: RulesOf<QueueHistoryOptions> = { ...CALL_RULES, queue: isString };
 

@@ -81,7 +81,8 @@ async function describeAction(
   const list = await client
     .listGroups(queue, { groupId, signal: context.signal })
     .catch((error: unknown) => {
-      if (KQueueyError.is(error) && error.code === "QUEUE_NOT_FOUND") throw error;
+      const code = KQueueyError.is(error) ? error.code : undefined;
+      if (code === "QUEUE_NOT_FOUND" || code === "INVALID_ARGUMENT") throw error;
       return ignoreUnlessCancelled(error);
     });
   const { messages = 0, inFlight = 0 } = list?.groups[0] ?? {};
