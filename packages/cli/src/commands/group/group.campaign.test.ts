@@ -26,6 +26,7 @@ test("a paused group is listed first, is named by queue show, and is delivered o
   const receive = async () =>
     (await queue.receive({ maxMessages: 10, waitMs: 0 })).map(({ groupId }) => groupId);
   expect(await receive()).toEqual(["big", "big"]);
+  expect((await line("message peek q")).out).toMatch(/^no messages in q can be received now; /);
   const resumed = JSON.parse((await line("group resume q small --json")).out);
   expect(resumed).toEqual({ queue: "q", groupId: "small", paused: false });
   expect(await receive()).toEqual(["small"]);
@@ -107,7 +108,7 @@ test.each([
     2,
     "--group-burst is 2000000",
   ],
-  ["group list q ", 2, "non-empty"],
+  ["group list q ", 2, "1 to 128 characters"],
   ["group cancel q ", 2, "128"],
   ["group pause none a", 3, "does not exist"],
   ["group cancel none a", 3, "does not exist"],

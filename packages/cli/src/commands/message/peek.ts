@@ -147,6 +147,9 @@ function renderPage({ messages, nextAfter, queue }: PeekedPage, options: Options
   const isDead = state === "dead" || owner !== undefined;
   const what = state === "next" || state === "all" ? "" : ` ${state.replace("_", "-")}`;
   const place = owner === undefined ? `in ${queue}` : `of ${owner}`;
+  // A queue without a next message can still have messages that are delayed, in flight, paused or limited.
+  if (messages.length === 0 && state === "next")
+    return `no messages ${place} can be received now; --state all lists any others\n`;
   if (messages.length === 0)
     return `no${state === "dead" ? " dead letters" : `${what} messages`} ${place}\n`;
   const jobs = messages.map(({ job }) => summarizeJob(job));
