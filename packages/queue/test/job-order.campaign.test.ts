@@ -1,10 +1,12 @@
 /** Tests the job features that decide when messages are delivered: limits, priorities and schedules. */
 
 import { describe, expect, it } from "vitest";
-import { type JobAttributes, queueId } from "../src/index.ts";
+import { encodeLimitMemory, type JobAttributes, queueId } from "../src/index.ts";
+import { PAGE_POSITIONS_MAX } from "../src/state/pages/page-layout.ts";
 import { keyOf } from "./commands.ts";
-import { resumed, WALL_AHEAD_MS } from "./driver.ts";
+import { entryOf, resumed, WALL_AHEAD_MS } from "./driver.ts";
 import { HOUR, send } from "./fixtures.ts";
+import { encoded } from "./group-commands.ts";
 import { atOnce, FIFO_QUEUE, JobDriver, Level5Driver, perSecond } from "./job-driver.ts";
 
 const ONE = queueId(1);
@@ -104,6 +106,41 @@ describe.each(["standard", "FIFO"])("limits in a %s queue", (type) => {
     expect(work(driver)).toEqual([2]);
     driver.advance(500);
     expect(work(driver)).toEqual([1]);
+  });
+
+  /** Postpones the next job for an hour, and holds its group for as long. */
+  function postponeWithHold(driver: JobDriver): void {
+    const [sequence, token] = driver.leaseOne();
+    const lease = [sequence, token, HOUR] as const;
+    driver.job({ op: "releaseJobs", queue: 1, lease, isPostponed: true, holdGroupMs: HOUR });
+  }
+
+  it("a postponed job keeps its delay if its hold is dropped for lack of memory", () => {
+    const driver = limited({});
+    sendTo(driver, "a");
+    const cap = encoded((writer) =>
+      encodeLimitMemory(writer, ONE, { isCapped: true, evictBytes: 0 }),
+    );
+    driver.apply(entryOf(cap, driver.timeMs));
+    postponeWithHold(driver);
+    expect(driver.machine.describe(ONE)).toMatchObject({ available: 0, delayed: 1 });
+    driver.advance(HOUR);
+    expect(work(driver)).toEqual([1]);
+  });
+
+  it("jobs that are postponed behind their holds do not hide the age of another group's job", () => {
+    const driver = limited({});
+    // Each postponed job is alone in its page, and there are more such pages than a view of the backlog reads.
+    for (const group of "abcdef") {
+      sendTo(driver, group);
+      postponeWithHold(driver);
+      sendTo(driver, ...Array.from({ length: PAGE_POSITIONS_MAX }, (_, at) => `done${at}`));
+      while (work(driver).length > 0);
+    }
+    const sentSecond = Math.floor(driver.timeMs / 1_000);
+    sendTo(driver, "waiting");
+    driver.advance(600_000);
+    expect(driver.machine.oldestSecond(ONE)).toBe(sentSecond);
   });
 
   it("a grant tells workers not to prefetch until the limit is removed", () => {

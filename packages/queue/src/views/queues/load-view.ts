@@ -108,7 +108,7 @@ export interface Backlog {
 
 /** Limits the pages that one view reads message by message, because a queue can hold millions of delayed messages. */
 const PAGES_READ_MAX = 4;
-/** Limits the message groups whose first messages one view compares, in a queue that has paused groups. */
+/** Limits the message groups whose first messages one view compares, in a queue with paused or held groups. */
 const GROUPS_READ_MAX = 2_000;
 
 /** Describes the backlog of a queue. A queue that does not exist has none. */
@@ -116,7 +116,11 @@ export function viewBacklog(core: Core, queueId: QueueId): Backlog {
   const queue = core.queues.get(queueId);
   if (queue === undefined) return { waitingSince: undefined, failed: 0 };
   const paused = pausedGroupsOf(queue);
-  const since = paused.size === 0 ? waitingSinceOf(queue) : waitingSinceBeside(core, queue, paused);
+  let since = paused.size === 0 ? waitingSinceOf(queue) : waitingSinceBeside(core, queue, paused);
+  // A job that is postponed behind its group's hold is available, but is due only when the hold ends. If the first
+  // pages have only such jobs, older messages may follow them.
+  if (paused.size === 0 && Number.isFinite(since) && since * 1_000 > core.now)
+    since = Math.min(since, waitingSinceBeside(core, queue, paused));
   return { waitingSince: Number.isFinite(since) ? since : undefined, failed: queue.failures.size };
 }
 
@@ -137,7 +141,7 @@ function waitingSinceOf(queue: QueueState): number {
   }
 }
 
-/** The paused groups may fill any number of pages, so the other messages are found through their own groups. */
+/** Paused or held groups may fill any number of pages, so the other messages are found through their own groups. */
 function waitingSinceBeside(
   core: Core,
   queue: QueueState,
