@@ -120,6 +120,37 @@ class Partition extends Driver {
   }
 }
 
+test.each([
+  ["standard", "sendJobs", undefined],
+  ["FIFO", "sendFifoJobs", { deduplicationScope: "queue", contentBasedDeduplication: false }],
+] as const)(
+  "a recovered %s partition keeps no hold that a forgotten resume has lifted",
+  (_, op, fifo) => {
+    const survivor = new Partition();
+    const first = { ...DEFAULT_ATTRIBUTES, fifo };
+    survivor.execute(syncQueue(1, 1, { attributes: first }));
+    const messages = [{ group: "a", ...(fifo && { deduplicationId: "d" }) }];
+    survivor.execute(encodeJobCommand({ op, queue: 1, messages }));
+    const lease = must(leasesOf(survivor, 1, 1, 60_000)[0], "a lease");
+    survivor.execute(encodeJobCommand({ op: "releaseJobs", queue: 1, lease, holdGroupMs: DAY_MS }));
+    expect(leasesOf(survivor, 1, 1, 60_000)).toEqual([]);
+
+    // The lost replicas have confirmed version 2, so version 3 no longer lists its resume.
+    const second = must(
+      recordResumes(first, [resumeOf("a")], { version: 1, confirmed: 1 }),
+      "room",
+    );
+    const third = must(
+      recordResumes(second, [resumeOf("b")], { version: 2, confirmed: 2 }),
+      "room",
+    );
+    survivor.execute(syncQueue(1, 3, { attributes: third }));
+    survivor.reload();
+    expect(survivor.heldMs("a")).toBe(0);
+    expect(leasesOf(survivor, 1, 1, 60_000)).toHaveLength(1);
+  },
+);
+
 const GROUPS = ["a", "b"];
 const STEPS = 50;
 

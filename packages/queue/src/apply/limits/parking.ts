@@ -175,7 +175,11 @@ function reviewChangedGroups(core: Core, queue: QueueState, before: JobAttribute
   const { groupLimit, groupOverrides = [] } = queue.attributes.jobs ?? {};
   const named = [before.groupOverrides ?? [], groupOverrides, before.pausedGroups ?? []];
   for (const { key } of named.flat()) reviewIfParked(core, queue, key);
-  if (isSameLimit(before.groupLimit, groupLimit)) return;
+  if (!isSameLimit(before.groupLimit, groupLimit)) reviewAllParked(core, queue);
+}
+
+/** Reviews every parked group of a queue that the caller has touched. Later entries continue if there are many. */
+export function reviewAllParked(core: Core, queue: QueueState): void {
   queue.reviewFrom = 1;
   reviewDueGroups(core, queue);
 }

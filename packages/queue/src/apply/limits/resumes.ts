@@ -11,7 +11,7 @@ import { type GroupResumes, latestResume, withResume } from "../../format/queues
 import type { Core } from "../../state/core.ts";
 import type { QueueState } from "../../state/queue.ts";
 import { liftHoldAndDebt } from "./delivery-limits.ts";
-import { reviewIfParked } from "./parking.ts";
+import { reviewAllParked, reviewIfParked } from "./parking.ts";
 
 const key: Key = new Uint32Array(KEY_WORDS);
 
@@ -40,8 +40,18 @@ export function applyNewResumes(
   before: GroupResumes | undefined,
 ): void {
   const applied = latestResume(before);
-  for (const resume of queue.attributes.jobs?.resumes?.recent ?? [])
-    if (resume.version > applied) applyResume(core, queue, resume.key);
+  const { forgottenUpTo = 0, recent = [] } = queue.attributes.jobs?.resumes ?? {};
+  if (applied < forgottenUpTo) resumeEveryGroup(core, queue);
+  for (const resume of recent) if (resume.version > applied) applyResume(core, queue, resume.key);
+}
+
+/**
+ * A Raft group that was recovered from an outdated replica may have missed resumes that are no longer listed. It cannot
+ * tell which holds they have lifted, and would copy those back to the other partitions.
+ */
+function resumeEveryGroup(core: Core, queue: QueueState): void {
+  for (const bucket of queue.jobs?.buckets.values() ?? []) liftHoldAndDebt(core, queue, bucket.key);
+  reviewAllParked(core, queue);
 }
 
 /** Applies the resume of the group with this 16-byte key to a queue that the caller has touched. */
