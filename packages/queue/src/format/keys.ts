@@ -35,6 +35,14 @@ export function keyText(key: Key): string {
   return String.fromCharCode(a, a >>> 16, b, b >>> 16, c, c >>> 16, d, d >>> 16);
 }
 
+const scratch: Key = new Uint32Array(KEY_WORDS);
+
+/** Returns the `keyText` of the key with these 16 bytes. */
+export function keyTextOf(bytes: Uint8Array): string {
+  readKey(bytes, 0, scratch);
+  return keyText(scratch);
+}
+
 /** Returns the 16 bytes of the key from which `keyText` has made this string. */
 export function keyBytesOf(text: string): Uint8Array {
   const bytes = new Uint8Array(KEY_BYTES);

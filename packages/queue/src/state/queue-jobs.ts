@@ -2,7 +2,7 @@
 
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
 import type { StoredMessage } from "../format/commands/outcome.ts";
-import { KEY_WORDS, keyText, readKey } from "../format/keys.ts";
+import { keyTextOf } from "../format/keys.ts";
 import type { Detail } from "../format/messages/job-record.ts";
 import {
   decodeFlag,
@@ -134,7 +134,7 @@ export class QueueJobs {
   overrideOf(overrides: readonly GroupOverride[], group: string): Limit | undefined {
     if (overrides !== this.#overrides) {
       this.#overrides = overrides;
-      this.#limits = new Map(overrides.map((each) => [keyTextOf(each), each.limit]));
+      this.#limits = new Map(overrides.map(({ key, limit }) => [keyTextOf(key), limit]));
     }
     return this.#limits.get(group);
   }
@@ -143,7 +143,7 @@ export class QueueJobs {
   isAmong(pausedGroups: readonly NamedGroup[], group: string): boolean {
     if (pausedGroups !== this.#pausedGroups) {
       this.#pausedGroups = pausedGroups;
-      this.#pausedKeys = new Set(pausedGroups.map(keyTextOf));
+      this.#pausedKeys = new Set(pausedGroups.map(({ key }) => keyTextOf(key)));
     }
     return this.#pausedKeys?.has(group) === true;
   }
@@ -200,13 +200,6 @@ export class QueueJobs {
       if (!schedule.progress.isPaused) this.ticks.set(schedule, schedule.progress.nextTickMs);
     }
   }
-}
-
-const words = new Uint32Array(KEY_WORDS);
-
-function keyTextOf({ key }: NamedGroup): string {
-  readKey(key, 0, words);
-  return keyText(words);
 }
 
 function hasLowerKey<Key extends number | string>(a: { key: Key }, b: { key: Key }): boolean {

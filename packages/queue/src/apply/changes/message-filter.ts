@@ -3,10 +3,9 @@
 import { equalBytes } from "@kqueuey/base";
 import type { FilterTerm } from "../../format/commands/cancel-matching.ts";
 import { keyOfSource } from "../../format/dead-letters/recorded-source.ts";
-import { KEY_WORDS, readKey } from "../../format/keys.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
 import { sourceKeyOf } from "../../state/pages/source-tally.ts";
-import type { QueuePage, QueueState } from "../../state/queue.ts";
+import { findGroup, type QueuePage, type QueueState } from "../../state/queue.ts";
 
 /** Whether a stored message matches. */
 export type Matcher = (page: QueuePage, position: number) => boolean;
@@ -33,10 +32,8 @@ function matcherOfTerm(queue: QueueState, term: FilterTerm): Matcher | undefined
 }
 
 function matcherOfGroup(queue: QueueState, keyBytes: Uint8Array): Matcher | undefined {
-  const key = new Uint32Array(KEY_WORDS);
-  readKey(keyBytes, 0, key);
-  // The table returns 0 for an absent group, which is also the number of the messages without a group.
-  const group = queue.groups?.find(key) ?? 0;
+  // An absent group has the number 0, which is also that of the messages without a group.
+  const group = findGroup(queue, keyBytes);
   if (group === 0 && (queue.jobs?.waitingFollowUps ?? 0) === 0) return undefined;
   return (page, position) => {
     const isInOutbox = page.state(position) === STATE.outbox;

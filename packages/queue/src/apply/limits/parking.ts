@@ -10,13 +10,11 @@
  * Below level 6, the timers are in `QueueJobs.wakeups` and may differ between replicas, so all due ones run at once.
  */
 
-import type { Key } from "../../format/keys.ts";
-import { KEY_WORDS, readKey } from "../../format/keys.ts";
 import { isSameRate, type JobAttributes, type Limit } from "../../format/queues/job-attributes.ts";
 import type { Core } from "../../state/core.ts";
 import { clearDebt } from "../../state/limits/rate-bucket.ts";
 import { UNTIL_LEASE_ENDS } from "../../state/order/group-table.ts";
-import { jobsOf, type QueueState } from "../../state/queue.ts";
+import { findGroup, jobsOf, type QueueState } from "../../state/queue.ts";
 import { countEvent } from "../../state/statistics/job-events.ts";
 import { hasReadyHead, joinRoundIfReady } from "../order/fifo.ts";
 import {
@@ -35,8 +33,6 @@ export interface ParkingAllowance {
   /** Set if the receive has stopped at a group that it could not park. */
   isInterrupted: boolean;
 }
-
-const overrideKey: Key = new Uint32Array(KEY_WORDS);
 
 /**
  * Returns whether a message group may not have a lease now. The group is then parked or, if the receive has parked as
@@ -155,18 +151,14 @@ export function afterLimitsChanged(core: Core, queue: QueueState, before: JobAtt
 
 /** Parks the paused groups that have ready messages, so that the counts of deliverable messages leave them out. */
 function parkPausedGroups(core: Core, queue: QueueState): void {
-  for (const { key } of queue.attributes.jobs?.pausedGroups ?? []) {
-    readKey(key, 0, overrideKey);
-    parkEarly(core, queue, queue.groups?.find(overrideKey) ?? 0);
-  }
+  for (const { key } of queue.attributes.jobs?.pausedGroups ?? [])
+    parkEarly(core, queue, findGroup(queue, key));
 }
 
 /** Reviews the group with this 16-byte key if it is parked. It needs the replicated parking of feature level 6. */
 export function reviewIfParked(core: Core, queue: QueueState, key: Uint8Array): void {
-  const { groups } = queue;
-  readKey(key, 0, overrideKey);
-  const group = groups?.find(overrideKey) ?? 0;
-  if (group > 0 && groups?.parkedUntil(group) !== 0) review(core, queue, group);
+  const group = findGroup(queue, key);
+  if (group > 0 && queue.groups?.parkedUntil(group) !== 0) review(core, queue, group);
 }
 
 function reviewChangedGroups(core: Core, queue: QueueState, before: JobAttributes): void {

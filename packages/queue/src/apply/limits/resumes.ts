@@ -4,7 +4,7 @@
  */
 
 import type { RemoteQueue } from "../../format/catalogue/remote-queue.ts";
-import { KEY_WORDS, type Key, keyText, readKey } from "../../format/keys.ts";
+import { keyTextOf } from "../../format/keys.ts";
 import type { GroupChange } from "../../format/limits/change-groups-command.ts";
 import { type QueueAttributes, withJobs } from "../../format/queues/attributes.ts";
 import { type GroupResumes, latestResume, withResume } from "../../format/queues/group-resumes.ts";
@@ -12,8 +12,6 @@ import type { Core } from "../../state/core.ts";
 import type { QueueState } from "../../state/queue.ts";
 import { liftHoldAndDebt } from "./delivery-limits.ts";
 import { reviewAllParked, reviewIfParked } from "./parking.ts";
-
-const key: Key = new Uint32Array(KEY_WORDS);
 
 /**
  * Returns the attributes of a remote queue's next version with the resumes among `changes` recorded in them. Returns
@@ -56,17 +54,12 @@ function resumeEveryGroup(core: Core, queue: QueueState): void {
 
 /** Applies the resume of the group with this 16-byte key to a queue that the caller has touched. */
 export function applyResume(core: Core, queue: QueueState, groupKey: Uint8Array): void {
-  readKey(groupKey, 0, key);
-  liftHoldAndDebt(core, queue, keyText(key));
+  liftHoldAndDebt(core, queue, keyTextOf(groupKey));
   reviewIfParked(core, queue, groupKey);
 }
 
 /** Returns the version of the recent resume of each group that has one, by the group's `keyText`. */
 export function resumeVersions({ attributes }: QueueState): ReadonlyMap<string, number> {
-  const versions = new Map<string, number>();
-  for (const resume of attributes.jobs?.resumes?.recent ?? []) {
-    readKey(resume.key, 0, key);
-    versions.set(keyText(key), resume.version);
-  }
-  return versions;
+  const recent = attributes.jobs?.resumes?.recent ?? [];
+  return new Map(recent.map(({ key, version }) => [keyTextOf(key), version]));
 }

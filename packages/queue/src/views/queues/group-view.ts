@@ -5,7 +5,7 @@
 
 import { type Restriction, restrictionOf } from "../../apply/limits/delivery-limits.ts";
 import type { QueueId, Sequence } from "../../format/ids.ts";
-import { KEY_WORDS, type Key, keyBytesOf, keyText, readKey } from "../../format/keys.ts";
+import { keyBytesOf, keyTextOf } from "../../format/keys.ts";
 import { PRIORITIES } from "../../format/messages/message-options.ts";
 import { sizeOfClass } from "../../format/messages/size-class.ts";
 import type { Core } from "../../state/core.ts";
@@ -13,7 +13,7 @@ import { locate } from "../../state/message-location.ts";
 import type { GroupTable } from "../../state/order/group-table.ts";
 import { isReady, STATE } from "../../state/pages/page-layout.ts";
 import { NO_REFERENCE, positionOf, referenceTo } from "../../state/pages/page-pool.ts";
-import type { QueueState } from "../../state/queue.ts";
+import { findGroup, type QueueState } from "../../state/queue.ts";
 import { type MessageView, viewMessage } from "../messages/peek-view.ts";
 
 /** The maximum number of groups in a listing. */
@@ -27,8 +27,6 @@ const SAMPLE_BYTES_MAX = 16_777_216;
 
 /** A held group is listed before a parked one, and that before any other. Each weight exceeds every message count. */
 const WEIGHTS = { held: 0x2_0000_0000, parked: 0x1_0000_0000, other: 0 } as const;
-
-const key: Key = new Uint32Array(KEY_WORDS);
 
 /** The backlog of one message group. */
 export interface GroupBacklog {
@@ -90,7 +88,7 @@ export class MessageGroupsView {
     if (table === undefined) return { groups: [], hasMore: false };
     const groups: LargestGroups["groups"][number][] = [];
     let bytes = 0;
-    const ranked = rankGroups(table, heldGroups(core, queue, table));
+    const ranked = rankGroups(table, heldGroups(core, queue));
     const samples = samplesOf(
       queue,
       ranked.map(({ group }) => group),
@@ -106,14 +104,13 @@ export class MessageGroupsView {
   }
 }
 
-function heldGroups({ now }: Core, { jobs }: QueueState, table: GroupTable): ReadonlySet<number> {
+function heldGroups({ now }: Core, queue: QueueState): ReadonlySet<number> {
   const held = new Set<number>();
   let steps = STEPS_MAX;
-  for (const bucket of jobs?.buckets.values() ?? []) {
+  for (const bucket of queue.jobs?.buckets.values() ?? []) {
     if (steps-- === 0) break;
     if (bucket.heldUntil <= now) continue;
-    readKey(keyBytesOf(bucket.key), 0, key);
-    const group = table.find(key);
+    const group = findGroup(queue, keyBytesOf(bucket.key));
     if (group > 0) held.add(group);
   }
   return held;
@@ -171,10 +168,9 @@ function firstOf({ fifo, fair }: QueueState, group: number): number {
 
 function backlogOf(core: Core, queue: QueueState, bytes: Uint8Array): GroupBacklog {
   const { fair, groups: table, jobs } = queue;
-  readKey(bytes, 0, key);
-  const untilMs = jobs?.buckets.get(keyText(key))?.heldUntil ?? 0;
+  const untilMs = jobs?.buckets.get(keyTextOf(bytes))?.heldUntil ?? 0;
   const hold = untilMs > core.now ? ({ reason: "group-held", untilMs } as const) : undefined;
-  const group = table?.find(key) ?? 0;
+  const group = findGroup(queue, bytes);
   if (table === undefined || group === 0) return { messages: 0, inFlight: 0, restriction: hold };
   const messages = table.messageCount(group);
   const inFlight = fair?.inFlight(group) ?? leasedInChain(core, table.first(group));

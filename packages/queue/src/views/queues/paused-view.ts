@@ -7,8 +7,7 @@ import type { Core } from "../../state/core.ts";
 import type { GroupTable } from "../../state/order/group-table.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
 import { NO_REFERENCE, positionOf } from "../../state/pages/page-pool.ts";
-import type { QueueState } from "../../state/queue.ts";
-import { findGroup } from "../messages/peek-view.ts";
+import { findGroup, type QueueState } from "../../state/queue.ts";
 
 /** The available messages of a queue's paused message groups. */
 export interface PausedBacklog {
