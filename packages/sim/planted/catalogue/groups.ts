@@ -3,12 +3,14 @@ import type { Plan } from "../../src/plan.ts";
 import type { GroupAction } from "../../src/workload/jobs/job-plan.ts";
 import type { PlantedBug } from "../bug.ts";
 import { type JobTuning, withJobLoad, withPartitionedJobs } from "../job-tuning.ts";
-import { withDeadLetters } from "../topic-tuning.ts";
+import { withDeadLetters, withTopicLoad } from "../topic-tuning.ts";
+import { withFaults } from "../tuning.ts";
 
 const DELIVERY_LIMITS = "queue/src/apply/limits/delivery-limits.ts";
 const CHANGE_GROUPS = "queue/src/format/limits/change-groups-command.ts";
 const GROUP_HOLDS = "queue/src/apply/partitions/group-holds.ts";
 const CANCEL_MATCHING = "queue/src/apply/changes/cancel-matching.ts";
+const AFTER_RESTORE = "queue/src/apply/cluster/after-restore.ts";
 
 const COSTS = { jobRates: { cost: 5_000 } };
 const COST_LIMIT = {
@@ -24,6 +26,12 @@ function acting(...groupActions: GroupAction[]): JobTuning {
 /** Slows the links, so that the copies of holds and the versions of a queue overtake each other. */
 function withUnevenLinks(plan: Plan): Plan {
   return { ...plan, network: { ...plan.network, delayMs: { from: 1, to: 25 }, reorder: true } };
+}
+
+function withJobBackups(plan: Plan, tuning: JobTuning): Plan {
+  return withFaults(withJobLoad(plan, tuning), { everyMs: 700, faultyMs: 1_500 }, (atMs) => [
+    { kind: "backup", atMs, victim: 1, durationMs: 290 },
+  ]);
 }
 
 /** The planted bugs in the controls of message groups and in costs. */
@@ -276,6 +284,52 @@ export const GROUP_BUGS: readonly PlantedBug[] = [
         ...(topics && { topics: { ...topics, rates: { ...topics.rates, cost: 5_000 } } }),
       };
     },
+    seedsMax: 3,
+  },
+  {
+    name: "publish-loses-its-cost",
+    promise: "every copy of a message keeps its cost",
+    patches: [
+      {
+        file: "queue/src/format/messages/body-record.ts",
+        find: "copyOptions: { delayMs, priority, ttlMs, cost, ageMs }",
+        replace: "copyOptions: { delayMs, priority, ttlMs, ageMs }",
+      },
+    ],
+    caughtBy: ["copy-options"],
+    plan: (plan) => withTopicLoad(plan, { rates: { cost: 5_000 } }),
+    seedsMax: 3,
+  },
+  {
+    name: "restore-drops-the-costs-of-leased-messages",
+    promise: "every copy of a message keeps its cost",
+    patches: [
+      {
+        file: AFTER_RESTORE,
+        find: "undoLease(core, page, position);",
+        replace: `const job = page.job(position);
+      if (job?.cost !== undefined) page.setJob(position, { ...job, cost: 1 });
+      undoLease(core, page, position);`,
+      },
+    ],
+    caughtBy: ["restored-backup"],
+    plan: (plan) => withJobBackups(plan, { ...COSTS, rates: { abandon: 5_000 } }),
+    seedsMax: 3,
+  },
+  {
+    name: "restore-resumes-the-paused-groups",
+    promise: "a backup includes the pauses of message groups",
+    patches: [
+      {
+        file: AFTER_RESTORE,
+        find: "core.restoredFrom = undefined;",
+        replace: `core.restoredFrom = undefined;
+  for (const { queueId } of core.catalogue.activeFrom(""))
+    delete core.catalogue.byId(queueId)?.remote?.definition.attributes.jobs?.pausedGroups;`,
+      },
+    ],
+    caughtBy: ["restored-backup"],
+    plan: (plan) => withJobBackups(plan, { ...acting("pause"), settings: { maxMessages: 1_000 } }),
     seedsMax: 3,
   },
 ];
