@@ -58,7 +58,10 @@ export const QUEUE_LIMITS_TABLE: string = table(
       "Messages in flight per FIFO queue",
       `${count(FIFO_IN_FLIGHT_MAX)}; further receives return nothing`,
     ],
-    ["Non-empty message groups per queue", count(FIFO_GROUPS_MAX)],
+    [
+      "Non-empty message groups per queue",
+      `${count(FIFO_GROUPS_MAX)}; a standard queue treats the messages of further groups as ungrouped, so no pause, limit or \`cancelAll\` affects them`,
+    ],
     ["Deduplication ids per FIFO queue", `${size(DEDUPLICATION_BYTES_MAX)}, at 30 bytes each`],
   ],
 );
