@@ -206,6 +206,13 @@ groups:
         annotations:
           summary: "Queue {{ $labels.queue }} has been paused for an hour, so its workers receive no messages."
           description: "Run `kqueuey queue resume` to resume delivery."
+      - alert: KQueueyPausedJobsExpire
+        expr: group by (job, cluster, namespace, service, queue) (last_over_time(kqueuey_queue_finding{finding="paused_groups"}[2m]))
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The retention period of queue {{ $labels.queue }} will delete the jobs of its paused message groups."
+          description: "Resume the groups, or keep their jobs with `kqueuey queue set {{ $labels.queue }} --retention off`."
       - alert: KQueueyDeadLetters
         expr: group by (job, cluster, namespace, service, queue) (last_over_time(kqueuey_queue_finding{finding="dead_letters"}[2m]))
         for: 5m

@@ -99,6 +99,11 @@ const SITUATIONS: readonly (readonly [string, readonly Metrics[], readonly strin
   ],
   ["an old backlog", [{ ...LEADER, ...OLD_MESSAGE, [AVAILABLE]: "1x30" }], ["KQueueyMessagesWait"]],
   ["an old message that is in flight", [{ ...LEADER, ...OLD_MESSAGE, [AVAILABLE]: "0x30" }], []],
+  [
+    "paused jobs under a retention period",
+    [{ ...LEADER, ...finding("paused_groups") }],
+    ["KQueueyPausedJobsExpire"],
+  ],
   ["a dead letter", [{ ...LEADER, ...DEAD_LETTERS }], ["KQueueyDeadLetters"]],
   [
     "few dead letters that take a third of a follower's memory budget",

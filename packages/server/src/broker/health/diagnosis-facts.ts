@@ -12,6 +12,8 @@ export interface DiagnosedStats extends QueueStats {
   readonly isDeadLetterQueue?: boolean;
   /** For how long the queue's newest leader has seen its workers. A node of release 2.0.0 does not report it. */
   readonly ledMs?: number | undefined;
+  /** Set if the queue has a `pausedBacklog` and a retention period, which will delete that backlog. */
+  readonly pausedRetentionMs?: number | undefined;
 }
 
 /** Why a queue's jobs are not running. The texts contain workers' names and errors, which the caller must escape. */

@@ -7,6 +7,7 @@
  * grows with its cost, which bounds the load that any number of open consoles can cause.
  */
 import { AUDIT_SENDER, ownerOfManagedQueue } from "@kqueuey/contract";
+import { RETENTION_OFF_MS } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
 import { forEachInBatches } from "../batches.ts";
 import type { CallContext } from "../call-context.ts";
@@ -80,6 +81,14 @@ export class HealthChecks implements HealthApi {
     return this.#check(store === undefined ? [queue] : [queue, store]);
   }
 
+  /** Returns a queue's retention period, or undefined if it is off. */
+  #retentionOf(queue: string): number | undefined {
+    const { directory } = this.#calls;
+    const location = directory.findLocal(queue);
+    const retentionMs = location && directory.localAttributes(location)?.retentionMs;
+    return retentionMs === RETENTION_OFF_MS ? undefined : retentionMs;
+  }
+
   /** Checks the first of `names`, or all queues if it is empty. */
   async #check(names: readonly string[]): Promise<HealthCheck> {
     const { host, engine } = this.#calls;
@@ -104,7 +113,8 @@ export class HealthChecks implements HealthApi {
       const { held = 0, live = 0 } = tally ?? {};
       const isDeadLetterQueue = live === 0 && (held > 0 || isNamedAsStore(surveyed.queue));
       const available = Math.max(0, surveyed.available - (surveyed.pausedBacklog?.available ?? 0));
-      const stats = { ledMs, isDeadLetterQueue, ...surveyed, available };
+      const pausedRetentionMs = surveyed.pausedBacklog && this.#retentionOf(surveyed.queue);
+      const stats = { ledMs, isDeadLetterQueue, pausedRetentionMs, ...surveyed, available };
       const isExamined = !needsWorkerList(stats);
       queues.push({ stats, countedMs, diagnoses: diagnoseQueue(stats), isExamined });
     });

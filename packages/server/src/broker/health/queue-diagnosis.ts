@@ -10,6 +10,7 @@
 import {
   describeBacklogLimit,
   formatCount,
+  formatDurationText,
   formatNames,
   formatShortDuration,
   isFifoQueueName,
@@ -115,7 +116,9 @@ export function diagnoseQueue(
 ): readonly QueueDiagnosis[] {
   const found = mayNeedDiagnosis(stats) ? applyRules(stats, list, messages) : [];
   const paused = describePausedGroups(stats);
-  return paused === undefined ? found : [...found, paused];
+  if (paused === undefined) return found;
+  // A report judges a queue by its first diagnosis, so a normal wait must not hide a coming loss.
+  return found[0]?.isExpected && !paused.isExpected ? [paused, ...found] : [...found, paused];
 }
 
 function applyRules(
@@ -148,16 +151,22 @@ function checkPause(evidence: Evidence): Verdict {
   return { kind: "paused", cause: "the queue is paused", facts: describeLoad(evidence), next };
 }
 
-function describePausedGroups({ queue, pausedBacklog }: DiagnosedStats): Verdict {
+/** A pause is normal, unless a retention period will delete its jobs. No age of the queue warns of that. */
+function describePausedGroups(stats: DiagnosedStats): Verdict {
+  const { queue, pausedBacklog, pausedRetentionMs } = stats;
   if (pausedBacklog === undefined || ownerOfManagedQueue(queue) !== undefined) return undefined;
   const { available, groupIds, hasMore } = pausedBacklog;
   const names = `${groupIds.join(", ")}${hasMore ? " and others" : ""}`;
+  const facts = `${formatCount(available)} waiting${groupIds.length === 0 ? "" : ` in ${names}`}`;
+  const waiting = { kind: "paused_groups", cause: "jobs wait in paused message groups" } as const;
+  if (pausedRetentionMs === undefined) {
+    const next = `if that is not intended, resume them: kqueuey group list ${queue}`;
+    return { ...waiting, facts, next, isExpected: true };
+  }
   return {
-    kind: "paused_groups",
-    cause: "jobs wait in paused message groups",
-    facts: `${formatCount(available)} waiting${groupIds.length === 0 ? "" : ` in ${names}`}`,
-    next: `if that is not intended, resume them: kqueuey group list ${queue}`,
-    isExpected: true,
+    ...waiting,
+    facts: `${facts}; the retention period deletes them at an age of ${formatDurationText(pausedRetentionMs)}`,
+    next: `resume the groups, or keep the jobs: kqueuey queue set ${queue} --retention off`,
   };
 }
 

@@ -1,4 +1,5 @@
 /** Tests the pauses and the limit changes of single message groups in whole clusters. */
+import { RETENTION_OFF_MS } from "@kqueuey/queue";
 import { describe, expect, test } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
 import { bodiesOf, context, FIFO, message, numbered } from "../../../test/partition-bench.ts";
@@ -117,6 +118,7 @@ describe.each([
 
   test("a paused group's backlog is named, and neither hides nor ages that of others", async () => {
     const bench = await start();
+    await bench.set(q, { retentionMs: RETENTION_OFF_MS });
     await bench.pause(q, "a");
     await bench.sendToGroups(q, ["a1", "a2", "a3"]);
     bench.cluster.advance(70_000);
@@ -135,6 +137,18 @@ describe.each([
     expect((await bench.health()).findings).toMatchObject([
       { kind: "no_worker", facts: expect.stringMatching(/^1 waiting; the oldest job is 1m/) },
     ]);
+  });
+
+  test("a paused group's backlog needs attention if a retention period will delete it", async () => {
+    const bench = await start();
+    await bench.set(q, { retentionMs: 4 * 86_400_000 });
+    await bench.pause(q, "a");
+    await bench.sendToGroups(q, ["a1"]);
+    const facts = "1 waiting in a; the retention period deletes them at an age of 4d";
+    expect(await bench.health()).toMatchObject({
+      findings: [{ kind: "paused_groups", facts }],
+      attentionCount: 1,
+    });
   });
 });
 
