@@ -176,7 +176,7 @@ function userPath(path: string): string {
 
 function describeAll(cases: Readonly<Record<string, { readonly description: string }>>): string {
   return Object.entries(cases)
-    .map(([name, { description }]) => `  ${name.padEnd(17)}${description}`)
+    .map(([name, { description }]) => `  ${name.padEnd(19)}${description}`)
     .join("\n");
 }
 

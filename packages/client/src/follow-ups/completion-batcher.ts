@@ -309,11 +309,9 @@ export class CompletionBatcher {
 }
 
 function newFeatureOf(entries: readonly Entry[]): Call<unknown>["newFeature"] {
-  for (const { followUps } of entries) {
-    const feature = newFeatureOfMessages(followUps.map(({ message }) => message));
-    if (feature !== undefined) return feature;
-  }
-  return undefined;
+  const messages = [];
+  for (const { followUps } of entries) for (const { message } of followUps) messages.push(message);
+  return newFeatureOfMessages(messages);
 }
 
 function sizeOf({ result, omissionReason, followUps }: CompletionRequest): number {

@@ -56,7 +56,8 @@ export function jobOptionsOf(message: JobOptions, isFifo: boolean): HotJobOption
 export function newFeatureOfMessages(
   messages: readonly { readonly job?: Pick<HotJobOptions, "cost"> | undefined }[],
 ): NewFeature | undefined {
-  return messages.some(({ job }) => job?.cost !== undefined) ? "costs" : undefined;
+  for (const { job } of messages) if (job?.cost !== undefined) return "costs";
+  return undefined;
 }
 
 /** Returns the slot of a message, whether or not the message may replace another. */

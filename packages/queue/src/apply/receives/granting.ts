@@ -109,7 +109,7 @@ export function takeReady(
   allowance.bytes -= bytes;
   grant(core, page, position, allowance.leaseMs);
   call.leased.add(page, position);
-  if (page.queue.jobs !== undefined) payForLease(core, page, position, allowance);
+  if (page.queue.attributes.jobs?.limit !== undefined) payForLease(core, page, position, allowance);
   return true;
 }
 

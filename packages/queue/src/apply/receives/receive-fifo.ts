@@ -92,7 +92,7 @@ function chooseFrom(
     grant(core, page, position, allowance.leaseMs);
     page.clearFlag(position, FLAG_REISSUED);
     call.leased.add(page, position);
-    if (queue.jobs !== undefined) payForLease(core, page, position, allowance);
+    if (queue.attributes.jobs?.limit !== undefined) payForLease(core, page, position, allowance);
   }
   return true;
 }

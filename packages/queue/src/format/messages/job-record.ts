@@ -182,7 +182,7 @@ function baseOf(
 
 /** Whether a record has one of the fields of `baseOf` that a message can have without any other option. */
 function hasLastingOptions(job: Job): boolean {
-  return job.cost !== undefined || hasFanIn(job);
+  return (job.cost ?? job.place ?? job.children) !== undefined;
 }
 
 /** Whether a record is that of a child or a parent. */
