@@ -201,6 +201,14 @@ changeGroups                    135    7c8c734d  12             1           []  
 syncQueue, paused groups        99     e8612b98  12             1           []            5
 holdGroupsInOrder               44     4deebd8e  12             1           []            3
 syncQueue, resumes              109    9872b6bf  12             1           []            5
+sendJobs, cost                  56     4b77cae8  12             1           [36]          5
+sendKeyed, cost                 178    70045f61  12             3           [86 158]      5
+complete, cost                  75     32a55f44  12             2           [55]          5
+completeBatch, cost             77     6ff63670  12             2           [57]          3
+putSchedule, cost               68     10e37ea8  12             1           []            5
+storeRuns, cost                 63     bc97a3ef  12             1           [43]          6
+deliver, cost                   134    c9141a8a  12             1           [116]         5
+deliver, follow-up with a cost  136    944084bc  12             1           [118]         5
 `;
 
 /** The retry record of each kind of command, except for a receive, whose retry depends on its leases. */

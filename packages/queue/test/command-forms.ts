@@ -84,6 +84,7 @@ const owned = { keepResultMs: 9, owner: "o" };
 const longDelay = { delayMs: 2 ** 33, retainsFromDue: true } as const;
 const named = { group: "a", key: keyOf("a") };
 const unique = { slot: "s", isUnique: true } as const;
+const costly = { cost: 12_000 };
 const order = { source: 7, sequence: 8 };
 const fromOutbox = { slot: "s", outboxOrder: order };
 const imported = { slot: "s", imported: { order, lookupKey: keyOf("k") } };
@@ -516,6 +517,33 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
       jobs: { resumes: { forgottenUpTo: 3, recent: [{ key: keyOf("a"), version: 5 }] } },
     },
   }),
+  "sendJobs, cost": encodeJobCommand({ op: "sendJobs", queue, messages: [costly] }),
+  "sendKeyed, cost": encodeKeyedBatch({
+    isPublish: false,
+    parts: ["a", "b"].map((id) =>
+      encodeJobCommand({ op: "sendJobs", queue, messages: [costly], id }),
+    ),
+    ...keyedBatch,
+  }),
+  "complete, cost": encodeJobCommand({
+    op: "complete",
+    queue,
+    lease: [1, 2],
+    messages: [{ target: 2, ...costly }],
+  }),
+  "completeBatch, cost": encoded((writer) => {
+    const lease = { sequence: sequence(1), token: fencingToken(2) };
+    const messages = [{ target: 2, isFifo: false, ...messageOf(costly) }];
+    const completions = [{ lease, result: Uint8Array.of(), messages }];
+    const head = { requestId: NO_REQUEST_ID, queueId: queueId(queue) };
+    encodeCompleteBatch(writer, { completions, ...head }, sum32);
+  }),
+  "putSchedule, cost": encodeJobCommand({ op: "putSchedule", queue, name: "n", job: costly }),
+  "storeRuns, cost": storeRuns([
+    { number: 1, previous: [], action: "tick", options: costly, record: recordOf(3) },
+  ]),
+  "deliver, cost": deliverJob(costly),
+  "deliver, follow-up with a cost": deliverJob({ followUp: { isFifo: false, options: costly } }),
 };
 
 /** Returns the cells of a table whose columns are separated by two or more spaces, without its heading. */

@@ -181,6 +181,18 @@ startMove, plan                 11       admitted         direct
 changeMessage, destination      11       admitted         direct
 cancelMatching                  11       admitted         direct
 syncQueue, retention origin     11       admitted         direct
+changeGroups                    11       admitted         reconciled
+syncQueue, paused groups        11       admitted         direct
+holdGroupsInOrder               11       admitted         direct
+syncQueue, resumes              11       admitted         direct
+sendJobs, cost                  11       STORAGE_FULL     direct
+sendKeyed, cost                 11       STORAGE_FULL     direct
+complete, cost                  11       waits            direct
+completeBatch, cost             11       wrong-state      direct
+putSchedule, cost               11       admitted         direct
+storeRuns, cost                 11       STORAGE_FULL     direct
+deliver, cost                   11       STORAGE_FULL     direct
+deliver, follow-up with a cost  11       STORAGE_FULL     direct
 `;
 
 const LEVELS = Array.from({ length: LEVEL_MAX }, (_, index) => index + 1);
