@@ -15,6 +15,7 @@ const EXPECTED: Readonly<Record<string, readonly Example[]>> = {
   ],
   "rate-limits.md": [
     ["limits", ["delivered order 2", "delivered order 1"]],
+    ["pausing and limiting one tenant", []],
     ["token budgets", ["summarised a book", "summarised a note"]],
   ],
   "schedules.md": [["schedules", ["nightly report: sales"]]],
