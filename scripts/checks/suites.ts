@@ -143,7 +143,7 @@ export function suites(
   const deterministic = [
     campaigns,
     simulation("stack", 1, 90),
-    simulation("engine", 1, 40),
+    simulation("engine", 1, 25),
     COSTS,
     PROGRAMS,
     ...STATIC,
@@ -157,7 +157,7 @@ export function suites(
           quick,
           ...core,
           [TOOLS, ...deterministic, DOCS_SITE, EQUIVALENCE],
-          [simulation("engine", 41, 200), PLANTED_BUGS, simulation("stack", 91, 260), OTHER_COSTS],
+          [simulation("engine", 26, 200), PLANTED_BUGS, simulation("stack", 91, 260), OTHER_COSTS],
           [withAllReleases(boundaries)],
           [withAllReleases(extended)],
         ];
