@@ -89,7 +89,7 @@ test("a queue remembers a bounded number of resumes, and forgets those that are 
   });
 });
 
-/** One partition, in a Raft group of its own. Its clock stands still, so the ends of holds can be compared. */
+/** One partition in a separate Raft group. Its clock does not advance, so the end times of holds are comparable. */
 class Partition extends Driver {
   version = 0;
   /** In the order of their messages. */

@@ -17,7 +17,7 @@ export interface Operator {
 /** The start of the names of the application's queues. */
 export const TENANT_PREFIX = "tenants";
 
-/** An operator who has lost a response retries after this time, by when partitions or leaders may have changed. */
+/** The delay before a call is retried after a lost response. Partitions or leaders can change during it. */
 const RETRY_AFTER_MS = 300;
 const CRASH_MS = 400;
 const START_WAIT_MS = 500;

@@ -3,8 +3,8 @@
  * and is added to the tenant's turn. It only orders the tenants: a receive serves a waiting tenant if all the others
  * wait longer.
  *
- * A lease that nobody works on looks like a slow job. The wait therefore grows with a tenant's leases, so that slow
- * jobs cannot take every handler, but it is finite, so that the leases of failed jobs or of a dead worker cannot starve
+ * The queue cannot distinguish an abandoned lease from a slow job. The wait grows with a tenant's leases, so that slow
+ * jobs cannot occupy every handler. It is finite, so that the leases of failed jobs or a crashed worker cannot starve
  * their tenant.
  *
  * Invariants: a tenant's turn is at most `WAIT_PER_LEASE` times its leases ahead of the queue's next fencing token, and

@@ -45,7 +45,7 @@ describe.each([
     return bench;
   }
 
-  test("a paused group gets no lease until it is resumed, and the other groups go on", async () => {
+  test("a paused group gets no lease until it is resumed, while other groups are served", async () => {
     const bench = await start();
     await bench.sendToGroups(q, ["a0"]);
     const running = await bench.receiveOne(q);
