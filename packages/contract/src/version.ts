@@ -159,7 +159,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 25,
-    schemas: "2ccd33ec80492a23",
+    schemas: "db675a288993ddd9",
     summary:
       "Findings, GetQueueHealth, the failed messages of a queue, " +
       "selections and exact counts of dead letters, what a move task has left, " +

@@ -6,7 +6,7 @@ import type { GenFile, GenMessage, GenService } from "@bufbuild/protobuf/codegen
 import { fileDesc, messageDesc, serviceDesc } from "@bufbuild/protobuf/codegenv2";
 import type { ErrorDetail } from "./error_pb.ts";
 import { file_kqueuey_v1_error } from "./error_pb.ts";
-import type { ChildCounts, DeadLetterSelection, LeftMessages, Rate } from "./job_types_pb.ts";
+import type { ChildCounts, DeadLetterSelection, LeftMessages, ParentRef, Rate } from "./job_types_pb.ts";
 import { file_kqueuey_v1_job_types } from "./job_types_pb.ts";
 import type { NewMessage } from "./queue_pb.ts";
 import { file_kqueuey_v1_queue } from "./queue_pb.ts";
@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/jobs.proto.
  */
 export const file_kqueuey_v1_jobs: GenFile = /*@__PURE__*/
-  fileDesc("ChVrcXVldWV5L3YxL2pvYnMucHJvdG8SCmtxdWV1ZXkudjEi7wEKFENhbmNlbE1lc3NhZ2VSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhQKCm1lc3NhZ2VfaWQYAiABKAlIABIOCgRzbG90GAMgASgJSAASGgoQZGVkdXBsaWNhdGlvbl9pZBgGIAEoCUgAEg8KB3J1bm5pbmcYBCABKAgSEAoIc2VxdWVuY2UYBSABKAQSNwoJc2VsZWN0aW9uGAcgASgLMh8ua3F1ZXVleS52MS5EZWFkTGV0dGVyU2VsZWN0aW9uSAGIAQESEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZ0YXJnZXRCDAoKX3NlbGVjdGlvbiKDAQoVQ2FuY2VsTWVzc2FnZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhAKCGdyb3VwX2lkGAIgASgJEg8KB3J1bm5pbmcYAyABKAgSFAoMZGVhZF9sZXR0ZXJzGAQgASgIEg4KBmN1cnNvchgFIAEoCRISCgpyZXF1ZXN0X2lkGA8gASgJIlwKFkNhbmNlbE1lc3NhZ2VzUmVzcG9uc2USEQoJY2FuY2VsbGVkGAEgASgNEg8KB3J1bm5pbmcYAiABKA0SDgoGbW92aW5nGAMgASgNEg4KBmN1cnNvchgEIAEoCSJDCgxHcm91cFJlcXVlc3QSDQoFcXVldWUYASABKAkSEAoIZ3JvdXBfaWQYAiABKAkSEgoKcmVxdWVzdF9pZBgPIAEoCSLBAQoVU2V0R3JvdXBMaW1pdHNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEj0KBmdyb3VwcxgCIAMoCzItLmtxdWV1ZXkudjEuU2V0R3JvdXBMaW1pdHNSZXF1ZXN0Lkdyb3Vwc0VudHJ5EhIKCnJlcXVlc3RfaWQYDyABKAkaRgoLR3JvdXBzRW50cnkSCwoDa2V5GAEgASgJEiYKBXZhbHVlGAIgASgLMhcua3F1ZXVleS52MS5MaW1pdENoYW5nZToCOAEinwEKC0xpbWl0Q2hhbmdlEhYKCWluX2ZsaWdodBgBIAEoDUgAiAEBEiMKBHJhdGUYAiABKAsyEC5rcXVldWV5LnYxLlJhdGVIAYgBARIYChByZW1vdmVfaW5fZmxpZ2h0GAMgASgIEhMKC3JlbW92ZV9yYXRlGAQgASgIEg0KBXJlc2V0GAUgASgIQgwKCl9pbl9mbGlnaHRCBwoFX3JhdGUiFgoUQ2hhbmdlR3JvdXBzUmVzcG9uc2Ui5AEKGFJlc2NoZWR1bGVNZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIUCgptZXNzYWdlX2lkGAIgASgJSAASDgoEc2xvdBgDIAEoCUgAEhoKEGRlZHVwbGljYXRpb25faWQYBiABKAlIABIQCghkZWxheV9tcxgEIAEoDRIaCg1sb25nX2RlbGF5X21zGAUgASgESAGIAQESGQoRYWNjZXB0X2luY29tcGxldGUYByABKAgSEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZ0YXJnZXRCEAoOX2xvbmdfZGVsYXlfbXMipQEKE1JldHJ5TWVzc2FnZVJlcXVlc3QSDQoFcXVldWUYASABKAkSEgoKbWVzc2FnZV9pZBgCIAEoCRI3CglzZWxlY3Rpb24YAyABKAsyHy5rcXVldWV5LnYxLkRlYWRMZXR0ZXJTZWxlY3Rpb25IAIgBARIQCghzZXF1ZW5jZRgEIAEoBBISCgpyZXF1ZXN0X2lkGA8gASgJQgwKCl9zZWxlY3Rpb24icQoYRGVsZXRlRGVhZExldHRlcnNSZXF1ZXN0EjIKCXNlbGVjdGlvbhgBIAEoCzIfLmtxdWV1ZXkudjEuRGVhZExldHRlclNlbGVjdGlvbhINCgVhZnRlchgCIAEoBBISCgpyZXF1ZXN0X2lkGA8gASgJInwKGURlbGV0ZURlYWRMZXR0ZXJzUmVzcG9uc2USDwoHZGVsZXRlZBgBIAEoDRImCgRsZWZ0GAIgAygLMhgua3F1ZXVleS52MS5MZWZ0TWVzc2FnZXMSFwoKbmV4dF9hZnRlchgDIAEoBEgAiAEBQg0KC19uZXh0X2FmdGVyIigKFUNoYW5nZU1lc3NhZ2VSZXNwb25zZRIPCgdvdXRjb21lGAEgASgJIsABCg9Db21wbGV0ZVJlcXVlc3QSDQoFcXVldWUYASABKAkSFgoOcmVjZWlwdF9oYW5kbGUYAiABKAkSDgoEdGV4dBgDIAEoCUgAEg4KBGRhdGEYBCABKAxIABIZCg9vbWlzc2lvbl9yZWFzb24YBiABKAlIABItCghtZXNzYWdlcxgFIAMoCzIbLmtxdWV1ZXkudjEuRm9sbG93VXBNZXNzYWdlEhIKCnJlcXVlc3RfaWQYDyABKAlCCAoGcmVzdWx0IlgKD0ZvbGxvd1VwTWVzc2FnZRINCgVxdWV1ZRgBIAEoCRInCgdtZXNzYWdlGAIgASgLMhYua3F1ZXVleS52MS5OZXdNZXNzYWdlEg0KBXRvcGljGAMgASgJIjgKEENvbXBsZXRlUmVzcG9uc2USDwoHb3V0Y29tZRgBIAEoCRITCgttZXNzYWdlX2lkcxgCIAMoCSJlChRDb21wbGV0ZUJhdGNoUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIqCgdlbnRyaWVzGAIgAygLMhkua3F1ZXVleS52MS5Db21wbGV0ZUVudHJ5EhIKCnJlcXVlc3RfaWQYDyABKAkirwEKDUNvbXBsZXRlRW50cnkSFgoOcmVjZWlwdF9oYW5kbGUYAiABKAkSDgoEdGV4dBgDIAEoCUgAEg4KBGRhdGEYBCABKAxIABIZCg9vbWlzc2lvbl9yZWFzb24YBiABKAlIABItCghtZXNzYWdlcxgFIAMoCzIbLmtxdWV1ZXkudjEuRm9sbG93VXBNZXNzYWdlEhIKCnJlcXVlc3RfaWQYDyABKAlCCAoGcmVzdWx0IkQKFUNvbXBsZXRlQmF0Y2hSZXNwb25zZRIrCgdyZXN1bHRzGAEgAygLMhoua3F1ZXVleS52MS5Db21wbGV0ZVJlc3VsdCJtCg5Db21wbGV0ZVJlc3VsdBIPCgdvdXRjb21lGAEgASgJEhMKC21lc3NhZ2VfaWRzGAIgAygJEisKBWVycm9yGAMgASgLMhcua3F1ZXVleS52MS5FcnJvckRldGFpbEgAiAEBQggKBl9lcnJvciJpChBHZXRSZXN1bHRSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhIKCm1lc3NhZ2VfaWQYAiABKAkSDwoHd2FpdF9tcxgDIAEoDRITCgttZXNzYWdlX2lkcxgEIAMoCRIMCgRzbG90GAUgASgJIqQCChFHZXRSZXN1bHRSZXNwb25zZRIOCgZzdGF0dXMYASABKAkSDgoEdGV4dBgCIAEoCUgAEg4KBGRhdGEYAyABKAxIABIVCghwcm9ncmVzcxgEIAEoCUgBiAEBEhQKB2ZhaWx1cmUYBSABKAlIAogBARIqCgdyZXN1bHRzGAYgAygLMhkua3F1ZXVleS52MS5NZXNzYWdlUmVzdWx0EhcKCm1lc3NhZ2VfaWQYByABKAlIA4gBARIuCghjaGlsZHJlbhgIIAEoCzIXLmtxdWV1ZXkudjEuQ2hpbGRDb3VudHNIBIgBAUIICgZyZXN1bHRCCwoJX3Byb2dyZXNzQgoKCF9mYWlsdXJlQg0KC19tZXNzYWdlX2lkQgsKCV9jaGlsZHJlbiLgAQoNTWVzc2FnZVJlc3VsdBIOCgZzdGF0dXMYASABKAkSDgoEdGV4dBgCIAEoCUgAEg4KBGRhdGEYAyABKAxIABIVCghwcm9ncmVzcxgEIAEoCUgBiAEBEhQKB2ZhaWx1cmUYBSABKAlIAogBARISCgptZXNzYWdlX2lkGAYgASgJEi4KCGNoaWxkcmVuGAggASgLMhcua3F1ZXVleS52MS5DaGlsZENvdW50c0gDiAEBQggKBnJlc3VsdEILCglfcHJvZ3Jlc3NCCgoIX2ZhaWx1cmVCCwoJX2NoaWxkcmVuIp8BChJTY2hlZHVsZURlZmluaXRpb24SDgoEY3JvbhgBIAEoCUgAEhIKCGV2ZXJ5X21zGAIgASgNSAASEQoJdGltZV96b25lGAMgASgJEicKB21lc3NhZ2UYBCABKAsyFi5rcXVldWV5LnYxLk5ld01lc3NhZ2USDgoGbWlzc2VkGAUgASgJEg8KB292ZXJsYXAYBiABKAlCCAoGdGltaW5nIr0BCghTY2hlZHVsZRIMCgRuYW1lGAEgASgJEjIKCmRlZmluaXRpb24YAiABKAsyHi5rcXVldWV5LnYxLlNjaGVkdWxlRGVmaW5pdGlvbhIRCglpc19wYXVzZWQYAyABKAgSFAoMbmV4dF9ydW5zX21zGAQgAygEEhgKC2xhc3RfcnVuX21zGAUgASgESACIAQESEgoFcXVldWUYCiABKAlIAYgBAUIOCgxfbGFzdF9ydW5fbXNCCAoGX3F1ZXVlIpIBChJQdXRTY2hlZHVsZVJlcXVlc3QSDQoFcXVldWUYASABKAkSDAoEbmFtZRgCIAEoCRIyCgpkZWZpbml0aW9uGAMgASgLMh4ua3F1ZXVleS52MS5TY2hlZHVsZURlZmluaXRpb24SFwoPb25seV9pZl9taXNzaW5nGAQgASgIEhIKCnJlcXVlc3RfaWQYDyABKAkiYAoTUHV0U2NoZWR1bGVSZXNwb25zZRIPCgdvdXRjb21lGAEgASgJEisKCHNjaGVkdWxlGAIgASgLMhQua3F1ZXVleS52MS5TY2hlZHVsZUgAiAEBQgsKCV9zY2hlZHVsZSJRChRMaXN0U2NoZWR1bGVzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRINCgVhZnRlchgCIAEoCRINCgVsaW1pdBgDIAEoDRIMCgRuYW1lGAQgASgJImgKFUxpc3RTY2hlZHVsZXNSZXNwb25zZRInCglzY2hlZHVsZXMYASADKAsyFC5rcXVldWV5LnYxLlNjaGVkdWxlEhcKCm5leHRfYWZ0ZXIYAiABKAlIAIgBAUINCgtfbmV4dF9hZnRlciJCCg9TY2hlZHVsZVJlcXVlc3QSDQoFcXVldWUYASABKAkSDAoEbmFtZRgCIAEoCRISCgpyZXF1ZXN0X2lkGA8gASgJIikKFkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USDwoHY2hhbmdlZBgBIAEoCCIpChNSdW5TY2hlZHVsZVJlc3BvbnNlEhIKCm1lc3NhZ2VfaWQYASABKAkiRAoVRXhwb3J0TWVzc2FnZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEg0KBWFmdGVyGAIgASgJEg0KBWxpbWl0GAMgASgNIoIBChZFeHBvcnRNZXNzYWdlc1Jlc3BvbnNlEi0KCG1lc3NhZ2VzGAEgAygLMhsua3F1ZXVleS52MS5FeHBvcnRlZE1lc3NhZ2USFwoKbmV4dF9hZnRlchgCIAEoCUgAiAEBEhEKCWlzX3BhdXNlZBgDIAEoCEINCgtfbmV4dF9hZnRlciKNAgoPRXhwb3J0ZWRNZXNzYWdlEhIKCm1lc3NhZ2VfaWQYASABKAkSDgoGaGFuZGxlGAIgASgJEhUKCG9ic3RhY2xlGAMgASgJSACIAQESJwoHbWVzc2FnZRgEIAEoCzIWLmtxdWV1ZXkudjEuTmV3TWVzc2FnZRIdChBkZWR1cGxpY2F0aW9uX2lkGAUgASgJSAGIAQESFAoHZmFpbHVyZRgGIAEoCUgCiAEBEikKBW9yZGVyGAcgASgLMhUua3F1ZXVleS52MS5TZW5kT3JkZXJIA4gBAUILCglfb2JzdGFjbGVCEwoRX2RlZHVwbGljYXRpb25faWRCCgoIX2ZhaWx1cmVCCAoGX29yZGVyIi0KCVNlbmRPcmRlchIOCgZzb3VyY2UYASABKAQSEAoIc2VxdWVuY2UYAiABKAQiVQoVSW1wb3J0TWVzc2FnZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEi0KCG1lc3NhZ2VzGAIgAygLMhsua3F1ZXVleS52MS5JbXBvcnRlZE1lc3NhZ2UiggEKD0ltcG9ydGVkTWVzc2FnZRIRCglpbXBvcnRfaWQYASABKAkSJwoHbWVzc2FnZRgCIAEoCzIWLmtxdWV1ZXkudjEuTmV3TWVzc2FnZRIpCgVvcmRlchgDIAEoCzIVLmtxdWV1ZXkudjEuU2VuZE9yZGVySACIAQFCCAoGX29yZGVyIkMKFkltcG9ydE1lc3NhZ2VzUmVzcG9uc2USKQoHcmVzdWx0cxgBIAMoCzIYLmtxdWV1ZXkudjEuSW1wb3J0UmVzdWx0IkcKDEltcG9ydFJlc3VsdBIPCgdvdXRjb21lGAEgASgJEhcKCm1lc3NhZ2VfaWQYAiABKAlIAIgBAUINCgtfbWVzc2FnZV9pZCJDChFMb2NrRXhwb3J0UmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIQCghleHBlY3RlZBgCIAEoCRINCgV0b2tlbhgDIAEoCSIjChJMb2NrRXhwb3J0UmVzcG9uc2USDQoFdG9rZW4YASABKAkiNwoVUmVtb3ZlTWVzc2FnZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEg8KB2hhbmRsZXMYAiADKAkiGAoWUmVtb3ZlTWVzc2FnZXNSZXNwb25zZTLlDQoKSm9iU2VydmljZRJUCg1DYW5jZWxNZXNzYWdlEiAua3F1ZXVleS52MS5DYW5jZWxNZXNzYWdlUmVxdWVzdBohLmtxdWV1ZXkudjEuQ2hhbmdlTWVzc2FnZVJlc3BvbnNlElcKDkNhbmNlbE1lc3NhZ2VzEiEua3F1ZXVleS52MS5DYW5jZWxNZXNzYWdlc1JlcXVlc3QaIi5rcXVldWV5LnYxLkNhbmNlbE1lc3NhZ2VzUmVzcG9uc2USXAoRUmVzY2hlZHVsZU1lc3NhZ2USJC5rcXVldWV5LnYxLlJlc2NoZWR1bGVNZXNzYWdlUmVxdWVzdBohLmtxdWV1ZXkudjEuQ2hhbmdlTWVzc2FnZVJlc3BvbnNlElIKDFJldHJ5TWVzc2FnZRIfLmtxdWV1ZXkudjEuUmV0cnlNZXNzYWdlUmVxdWVzdBohLmtxdWV1ZXkudjEuQ2hhbmdlTWVzc2FnZVJlc3BvbnNlEmAKEURlbGV0ZURlYWRMZXR0ZXJzEiQua3F1ZXVleS52MS5EZWxldGVEZWFkTGV0dGVyc1JlcXVlc3QaJS5rcXVldWV5LnYxLkRlbGV0ZURlYWRMZXR0ZXJzUmVzcG9uc2USRQoIQ29tcGxldGUSGy5rcXVldWV5LnYxLkNvbXBsZXRlUmVxdWVzdBocLmtxdWV1ZXkudjEuQ29tcGxldGVSZXNwb25zZRJUCg1Db21wbGV0ZUJhdGNoEiAua3F1ZXVleS52MS5Db21wbGV0ZUJhdGNoUmVxdWVzdBohLmtxdWV1ZXkudjEuQ29tcGxldGVCYXRjaFJlc3BvbnNlEkgKCUdldFJlc3VsdBIcLmtxdWV1ZXkudjEuR2V0UmVzdWx0UmVxdWVzdBodLmtxdWV1ZXkudjEuR2V0UmVzdWx0UmVzcG9uc2USTgoLUHV0U2NoZWR1bGUSHi5rcXVldWV5LnYxLlB1dFNjaGVkdWxlUmVxdWVzdBofLmtxdWV1ZXkudjEuUHV0U2NoZWR1bGVSZXNwb25zZRJUCg1MaXN0U2NoZWR1bGVzEiAua3F1ZXVleS52MS5MaXN0U2NoZWR1bGVzUmVxdWVzdBohLmtxdWV1ZXkudjEuTGlzdFNjaGVkdWxlc1Jlc3BvbnNlElEKDkRlbGV0ZVNjaGVkdWxlEhsua3F1ZXVleS52MS5TY2hlZHVsZVJlcXVlc3QaIi5rcXVldWV5LnYxLkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USUAoNUGF1c2VTY2hlZHVsZRIbLmtxdWV1ZXkudjEuU2NoZWR1bGVSZXF1ZXN0GiIua3F1ZXVleS52MS5DaGFuZ2VTY2hlZHVsZVJlc3BvbnNlElEKDlJlc3VtZVNjaGVkdWxlEhsua3F1ZXVleS52MS5TY2hlZHVsZVJlcXVlc3QaIi5rcXVldWV5LnYxLkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USSwoLUnVuU2NoZWR1bGUSGy5rcXVldWV5LnYxLlNjaGVkdWxlUmVxdWVzdBofLmtxdWV1ZXkudjEuUnVuU2NoZWR1bGVSZXNwb25zZRJICgpQYXVzZUdyb3VwEhgua3F1ZXVleS52MS5Hcm91cFJlcXVlc3QaIC5rcXVldWV5LnYxLkNoYW5nZUdyb3Vwc1Jlc3BvbnNlEkkKC1Jlc3VtZUdyb3VwEhgua3F1ZXVleS52MS5Hcm91cFJlcXVlc3QaIC5rcXVldWV5LnYxLkNoYW5nZUdyb3Vwc1Jlc3BvbnNlElUKDlNldEdyb3VwTGltaXRzEiEua3F1ZXVleS52MS5TZXRHcm91cExpbWl0c1JlcXVlc3QaIC5rcXVldWV5LnYxLkNoYW5nZUdyb3Vwc1Jlc3BvbnNlElcKDkV4cG9ydE1lc3NhZ2VzEiEua3F1ZXVleS52MS5FeHBvcnRNZXNzYWdlc1JlcXVlc3QaIi5rcXVldWV5LnYxLkV4cG9ydE1lc3NhZ2VzUmVzcG9uc2USVwoOUmVtb3ZlTWVzc2FnZXMSIS5rcXVldWV5LnYxLlJlbW92ZU1lc3NhZ2VzUmVxdWVzdBoiLmtxdWV1ZXkudjEuUmVtb3ZlTWVzc2FnZXNSZXNwb25zZRJXCg5JbXBvcnRNZXNzYWdlcxIhLmtxdWV1ZXkudjEuSW1wb3J0TWVzc2FnZXNSZXF1ZXN0GiIua3F1ZXVleS52MS5JbXBvcnRNZXNzYWdlc1Jlc3BvbnNlEksKCkxvY2tFeHBvcnQSHS5rcXVldWV5LnYxLkxvY2tFeHBvcnRSZXF1ZXN0Gh4ua3F1ZXVleS52MS5Mb2NrRXhwb3J0UmVzcG9uc2VCFloUa3F1ZXVleS92MTtrcXVldWV5djFiBnByb3RvMw", [file_kqueuey_v1_error, file_kqueuey_v1_job_types, file_kqueuey_v1_queue]);
+  fileDesc("ChVrcXVldWV5L3YxL2pvYnMucHJvdG8SCmtxdWV1ZXkudjEi7wEKFENhbmNlbE1lc3NhZ2VSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhQKCm1lc3NhZ2VfaWQYAiABKAlIABIOCgRzbG90GAMgASgJSAASGgoQZGVkdXBsaWNhdGlvbl9pZBgGIAEoCUgAEg8KB3J1bm5pbmcYBCABKAgSEAoIc2VxdWVuY2UYBSABKAQSNwoJc2VsZWN0aW9uGAcgASgLMh8ua3F1ZXVleS52MS5EZWFkTGV0dGVyU2VsZWN0aW9uSAGIAQESEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZ0YXJnZXRCDAoKX3NlbGVjdGlvbiKDAQoVQ2FuY2VsTWVzc2FnZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhAKCGdyb3VwX2lkGAIgASgJEg8KB3J1bm5pbmcYAyABKAgSFAoMZGVhZF9sZXR0ZXJzGAQgASgIEg4KBmN1cnNvchgFIAEoCRISCgpyZXF1ZXN0X2lkGA8gASgJIlwKFkNhbmNlbE1lc3NhZ2VzUmVzcG9uc2USEQoJY2FuY2VsbGVkGAEgASgNEg8KB3J1bm5pbmcYAiABKA0SDgoGbW92aW5nGAMgASgNEg4KBmN1cnNvchgEIAEoCSJwChNMaXN0Q2hpbGRyZW5SZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhIKCm1lc3NhZ2VfaWQYAiABKAkSEQoJZGVhZF9vbmx5GAMgASgIEhMKC21heF9yZXN1bHRzGAQgASgNEg4KBmN1cnNvchgFIAEoCSJzChRMaXN0Q2hpbGRyZW5SZXNwb25zZRIjCghjaGlsZHJlbhgBIAMoCzIRLmtxdWV1ZXkudjEuQ2hpbGQSDgoGY3Vyc29yGAIgASgJEhMKC3VuYXZhaWxhYmxlGAMgASgNEhEKCWZvcmJpZGRlbhgEIAEoDSLPAQoFQ2hpbGQSDQoFcXVldWUYASABKAkSEwoGc291cmNlGAIgASgJSACIAQESEgoKbWVzc2FnZV9pZBgDIAEoCRIQCghzZXF1ZW5jZRgEIAEoBBINCgVzdGF0ZRgFIAEoCRIlCgZwYXJlbnQYBiABKAsyFS5rcXVldWV5LnYxLlBhcmVudFJlZhIuCghjaGlsZHJlbhgHIAEoCzIXLmtxdWV1ZXkudjEuQ2hpbGRDb3VudHNIAYgBAUIJCgdfc291cmNlQgsKCV9jaGlsZHJlbiJsCgtGbG93UmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIUCgptZXNzYWdlX2lkGAIgASgJSAASGgoQZGVkdXBsaWNhdGlvbl9pZBgDIAEoCUgAEhIKCnJlcXVlc3RfaWQYDyABKAlCCAoGdGFyZ2V0IlMKF1JlZHJpdmVDaGlsZHJlblJlc3BvbnNlEhAKCHJlZHJpdmVuGAEgASgNEiYKBGxlZnQYAiADKAsyGC5rcXVldWV5LnYxLkxlZnRNZXNzYWdlcyI6ChJDYW5jZWxGbG93UmVzcG9uc2USDwoHb3V0Y29tZRgBIAEoCRITCgtkZXNjZW5kYW50cxgCIAEoDSJDCgxHcm91cFJlcXVlc3QSDQoFcXVldWUYASABKAkSEAoIZ3JvdXBfaWQYAiABKAkSEgoKcmVxdWVzdF9pZBgPIAEoCSLBAQoVU2V0R3JvdXBMaW1pdHNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEj0KBmdyb3VwcxgCIAMoCzItLmtxdWV1ZXkudjEuU2V0R3JvdXBMaW1pdHNSZXF1ZXN0Lkdyb3Vwc0VudHJ5EhIKCnJlcXVlc3RfaWQYDyABKAkaRgoLR3JvdXBzRW50cnkSCwoDa2V5GAEgASgJEiYKBXZhbHVlGAIgASgLMhcua3F1ZXVleS52MS5MaW1pdENoYW5nZToCOAEinwEKC0xpbWl0Q2hhbmdlEhYKCWluX2ZsaWdodBgBIAEoDUgAiAEBEiMKBHJhdGUYAiABKAsyEC5rcXVldWV5LnYxLlJhdGVIAYgBARIYChByZW1vdmVfaW5fZmxpZ2h0GAMgASgIEhMKC3JlbW92ZV9yYXRlGAQgASgIEg0KBXJlc2V0GAUgASgIQgwKCl9pbl9mbGlnaHRCBwoFX3JhdGUiFgoUQ2hhbmdlR3JvdXBzUmVzcG9uc2Ui5AEKGFJlc2NoZWR1bGVNZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIUCgptZXNzYWdlX2lkGAIgASgJSAASDgoEc2xvdBgDIAEoCUgAEhoKEGRlZHVwbGljYXRpb25faWQYBiABKAlIABIQCghkZWxheV9tcxgEIAEoDRIaCg1sb25nX2RlbGF5X21zGAUgASgESAGIAQESGQoRYWNjZXB0X2luY29tcGxldGUYByABKAgSEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZ0YXJnZXRCEAoOX2xvbmdfZGVsYXlfbXMipQEKE1JldHJ5TWVzc2FnZVJlcXVlc3QSDQoFcXVldWUYASABKAkSEgoKbWVzc2FnZV9pZBgCIAEoCRI3CglzZWxlY3Rpb24YAyABKAsyHy5rcXVldWV5LnYxLkRlYWRMZXR0ZXJTZWxlY3Rpb25IAIgBARIQCghzZXF1ZW5jZRgEIAEoBBISCgpyZXF1ZXN0X2lkGA8gASgJQgwKCl9zZWxlY3Rpb24icQoYRGVsZXRlRGVhZExldHRlcnNSZXF1ZXN0EjIKCXNlbGVjdGlvbhgBIAEoCzIfLmtxdWV1ZXkudjEuRGVhZExldHRlclNlbGVjdGlvbhINCgVhZnRlchgCIAEoBBISCgpyZXF1ZXN0X2lkGA8gASgJInwKGURlbGV0ZURlYWRMZXR0ZXJzUmVzcG9uc2USDwoHZGVsZXRlZBgBIAEoDRImCgRsZWZ0GAIgAygLMhgua3F1ZXVleS52MS5MZWZ0TWVzc2FnZXMSFwoKbmV4dF9hZnRlchgDIAEoBEgAiAEBQg0KC19uZXh0X2FmdGVyIigKFUNoYW5nZU1lc3NhZ2VSZXNwb25zZRIPCgdvdXRjb21lGAEgASgJIsABCg9Db21wbGV0ZVJlcXVlc3QSDQoFcXVldWUYASABKAkSFgoOcmVjZWlwdF9oYW5kbGUYAiABKAkSDgoEdGV4dBgDIAEoCUgAEg4KBGRhdGEYBCABKAxIABIZCg9vbWlzc2lvbl9yZWFzb24YBiABKAlIABItCghtZXNzYWdlcxgFIAMoCzIbLmtxdWV1ZXkudjEuRm9sbG93VXBNZXNzYWdlEhIKCnJlcXVlc3RfaWQYDyABKAlCCAoGcmVzdWx0IlgKD0ZvbGxvd1VwTWVzc2FnZRINCgVxdWV1ZRgBIAEoCRInCgdtZXNzYWdlGAIgASgLMhYua3F1ZXVleS52MS5OZXdNZXNzYWdlEg0KBXRvcGljGAMgASgJIjgKEENvbXBsZXRlUmVzcG9uc2USDwoHb3V0Y29tZRgBIAEoCRITCgttZXNzYWdlX2lkcxgCIAMoCSJlChRDb21wbGV0ZUJhdGNoUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIqCgdlbnRyaWVzGAIgAygLMhkua3F1ZXVleS52MS5Db21wbGV0ZUVudHJ5EhIKCnJlcXVlc3RfaWQYDyABKAkirwEKDUNvbXBsZXRlRW50cnkSFgoOcmVjZWlwdF9oYW5kbGUYAiABKAkSDgoEdGV4dBgDIAEoCUgAEg4KBGRhdGEYBCABKAxIABIZCg9vbWlzc2lvbl9yZWFzb24YBiABKAlIABItCghtZXNzYWdlcxgFIAMoCzIbLmtxdWV1ZXkudjEuRm9sbG93VXBNZXNzYWdlEhIKCnJlcXVlc3RfaWQYDyABKAlCCAoGcmVzdWx0IkQKFUNvbXBsZXRlQmF0Y2hSZXNwb25zZRIrCgdyZXN1bHRzGAEgAygLMhoua3F1ZXVleS52MS5Db21wbGV0ZVJlc3VsdCJtCg5Db21wbGV0ZVJlc3VsdBIPCgdvdXRjb21lGAEgASgJEhMKC21lc3NhZ2VfaWRzGAIgAygJEisKBWVycm9yGAMgASgLMhcua3F1ZXVleS52MS5FcnJvckRldGFpbEgAiAEBQggKBl9lcnJvciJpChBHZXRSZXN1bHRSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhIKCm1lc3NhZ2VfaWQYAiABKAkSDwoHd2FpdF9tcxgDIAEoDRITCgttZXNzYWdlX2lkcxgEIAMoCRIMCgRzbG90GAUgASgJIqQCChFHZXRSZXN1bHRSZXNwb25zZRIOCgZzdGF0dXMYASABKAkSDgoEdGV4dBgCIAEoCUgAEg4KBGRhdGEYAyABKAxIABIVCghwcm9ncmVzcxgEIAEoCUgBiAEBEhQKB2ZhaWx1cmUYBSABKAlIAogBARIqCgdyZXN1bHRzGAYgAygLMhkua3F1ZXVleS52MS5NZXNzYWdlUmVzdWx0EhcKCm1lc3NhZ2VfaWQYByABKAlIA4gBARIuCghjaGlsZHJlbhgIIAEoCzIXLmtxdWV1ZXkudjEuQ2hpbGRDb3VudHNIBIgBAUIICgZyZXN1bHRCCwoJX3Byb2dyZXNzQgoKCF9mYWlsdXJlQg0KC19tZXNzYWdlX2lkQgsKCV9jaGlsZHJlbiLgAQoNTWVzc2FnZVJlc3VsdBIOCgZzdGF0dXMYASABKAkSDgoEdGV4dBgCIAEoCUgAEg4KBGRhdGEYAyABKAxIABIVCghwcm9ncmVzcxgEIAEoCUgBiAEBEhQKB2ZhaWx1cmUYBSABKAlIAogBARISCgptZXNzYWdlX2lkGAYgASgJEi4KCGNoaWxkcmVuGAggASgLMhcua3F1ZXVleS52MS5DaGlsZENvdW50c0gDiAEBQggKBnJlc3VsdEILCglfcHJvZ3Jlc3NCCgoIX2ZhaWx1cmVCCwoJX2NoaWxkcmVuIp8BChJTY2hlZHVsZURlZmluaXRpb24SDgoEY3JvbhgBIAEoCUgAEhIKCGV2ZXJ5X21zGAIgASgNSAASEQoJdGltZV96b25lGAMgASgJEicKB21lc3NhZ2UYBCABKAsyFi5rcXVldWV5LnYxLk5ld01lc3NhZ2USDgoGbWlzc2VkGAUgASgJEg8KB292ZXJsYXAYBiABKAlCCAoGdGltaW5nIr0BCghTY2hlZHVsZRIMCgRuYW1lGAEgASgJEjIKCmRlZmluaXRpb24YAiABKAsyHi5rcXVldWV5LnYxLlNjaGVkdWxlRGVmaW5pdGlvbhIRCglpc19wYXVzZWQYAyABKAgSFAoMbmV4dF9ydW5zX21zGAQgAygEEhgKC2xhc3RfcnVuX21zGAUgASgESACIAQESEgoFcXVldWUYCiABKAlIAYgBAUIOCgxfbGFzdF9ydW5fbXNCCAoGX3F1ZXVlIpIBChJQdXRTY2hlZHVsZVJlcXVlc3QSDQoFcXVldWUYASABKAkSDAoEbmFtZRgCIAEoCRIyCgpkZWZpbml0aW9uGAMgASgLMh4ua3F1ZXVleS52MS5TY2hlZHVsZURlZmluaXRpb24SFwoPb25seV9pZl9taXNzaW5nGAQgASgIEhIKCnJlcXVlc3RfaWQYDyABKAkiYAoTUHV0U2NoZWR1bGVSZXNwb25zZRIPCgdvdXRjb21lGAEgASgJEisKCHNjaGVkdWxlGAIgASgLMhQua3F1ZXVleS52MS5TY2hlZHVsZUgAiAEBQgsKCV9zY2hlZHVsZSJRChRMaXN0U2NoZWR1bGVzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRINCgVhZnRlchgCIAEoCRINCgVsaW1pdBgDIAEoDRIMCgRuYW1lGAQgASgJImgKFUxpc3RTY2hlZHVsZXNSZXNwb25zZRInCglzY2hlZHVsZXMYASADKAsyFC5rcXVldWV5LnYxLlNjaGVkdWxlEhcKCm5leHRfYWZ0ZXIYAiABKAlIAIgBAUINCgtfbmV4dF9hZnRlciJCCg9TY2hlZHVsZVJlcXVlc3QSDQoFcXVldWUYASABKAkSDAoEbmFtZRgCIAEoCRISCgpyZXF1ZXN0X2lkGA8gASgJIikKFkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USDwoHY2hhbmdlZBgBIAEoCCIpChNSdW5TY2hlZHVsZVJlc3BvbnNlEhIKCm1lc3NhZ2VfaWQYASABKAkiRAoVRXhwb3J0TWVzc2FnZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEg0KBWFmdGVyGAIgASgJEg0KBWxpbWl0GAMgASgNIoIBChZFeHBvcnRNZXNzYWdlc1Jlc3BvbnNlEi0KCG1lc3NhZ2VzGAEgAygLMhsua3F1ZXVleS52MS5FeHBvcnRlZE1lc3NhZ2USFwoKbmV4dF9hZnRlchgCIAEoCUgAiAEBEhEKCWlzX3BhdXNlZBgDIAEoCEINCgtfbmV4dF9hZnRlciKNAgoPRXhwb3J0ZWRNZXNzYWdlEhIKCm1lc3NhZ2VfaWQYASABKAkSDgoGaGFuZGxlGAIgASgJEhUKCG9ic3RhY2xlGAMgASgJSACIAQESJwoHbWVzc2FnZRgEIAEoCzIWLmtxdWV1ZXkudjEuTmV3TWVzc2FnZRIdChBkZWR1cGxpY2F0aW9uX2lkGAUgASgJSAGIAQESFAoHZmFpbHVyZRgGIAEoCUgCiAEBEikKBW9yZGVyGAcgASgLMhUua3F1ZXVleS52MS5TZW5kT3JkZXJIA4gBAUILCglfb2JzdGFjbGVCEwoRX2RlZHVwbGljYXRpb25faWRCCgoIX2ZhaWx1cmVCCAoGX29yZGVyIi0KCVNlbmRPcmRlchIOCgZzb3VyY2UYASABKAQSEAoIc2VxdWVuY2UYAiABKAQiVQoVSW1wb3J0TWVzc2FnZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEi0KCG1lc3NhZ2VzGAIgAygLMhsua3F1ZXVleS52MS5JbXBvcnRlZE1lc3NhZ2UiggEKD0ltcG9ydGVkTWVzc2FnZRIRCglpbXBvcnRfaWQYASABKAkSJwoHbWVzc2FnZRgCIAEoCzIWLmtxdWV1ZXkudjEuTmV3TWVzc2FnZRIpCgVvcmRlchgDIAEoCzIVLmtxdWV1ZXkudjEuU2VuZE9yZGVySACIAQFCCAoGX29yZGVyIkMKFkltcG9ydE1lc3NhZ2VzUmVzcG9uc2USKQoHcmVzdWx0cxgBIAMoCzIYLmtxdWV1ZXkudjEuSW1wb3J0UmVzdWx0IkcKDEltcG9ydFJlc3VsdBIPCgdvdXRjb21lGAEgASgJEhcKCm1lc3NhZ2VfaWQYAiABKAlIAIgBAUINCgtfbWVzc2FnZV9pZCJDChFMb2NrRXhwb3J0UmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIQCghleHBlY3RlZBgCIAEoCRINCgV0b2tlbhgDIAEoCSIjChJMb2NrRXhwb3J0UmVzcG9uc2USDQoFdG9rZW4YASABKAkiNwoVUmVtb3ZlTWVzc2FnZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEg8KB2hhbmRsZXMYAiADKAkiGAoWUmVtb3ZlTWVzc2FnZXNSZXNwb25zZTLlDQoKSm9iU2VydmljZRJUCg1DYW5jZWxNZXNzYWdlEiAua3F1ZXVleS52MS5DYW5jZWxNZXNzYWdlUmVxdWVzdBohLmtxdWV1ZXkudjEuQ2hhbmdlTWVzc2FnZVJlc3BvbnNlElcKDkNhbmNlbE1lc3NhZ2VzEiEua3F1ZXVleS52MS5DYW5jZWxNZXNzYWdlc1JlcXVlc3QaIi5rcXVldWV5LnYxLkNhbmNlbE1lc3NhZ2VzUmVzcG9uc2USXAoRUmVzY2hlZHVsZU1lc3NhZ2USJC5rcXVldWV5LnYxLlJlc2NoZWR1bGVNZXNzYWdlUmVxdWVzdBohLmtxdWV1ZXkudjEuQ2hhbmdlTWVzc2FnZVJlc3BvbnNlElIKDFJldHJ5TWVzc2FnZRIfLmtxdWV1ZXkudjEuUmV0cnlNZXNzYWdlUmVxdWVzdBohLmtxdWV1ZXkudjEuQ2hhbmdlTWVzc2FnZVJlc3BvbnNlEmAKEURlbGV0ZURlYWRMZXR0ZXJzEiQua3F1ZXVleS52MS5EZWxldGVEZWFkTGV0dGVyc1JlcXVlc3QaJS5rcXVldWV5LnYxLkRlbGV0ZURlYWRMZXR0ZXJzUmVzcG9uc2USRQoIQ29tcGxldGUSGy5rcXVldWV5LnYxLkNvbXBsZXRlUmVxdWVzdBocLmtxdWV1ZXkudjEuQ29tcGxldGVSZXNwb25zZRJUCg1Db21wbGV0ZUJhdGNoEiAua3F1ZXVleS52MS5Db21wbGV0ZUJhdGNoUmVxdWVzdBohLmtxdWV1ZXkudjEuQ29tcGxldGVCYXRjaFJlc3BvbnNlEkgKCUdldFJlc3VsdBIcLmtxdWV1ZXkudjEuR2V0UmVzdWx0UmVxdWVzdBodLmtxdWV1ZXkudjEuR2V0UmVzdWx0UmVzcG9uc2USTgoLUHV0U2NoZWR1bGUSHi5rcXVldWV5LnYxLlB1dFNjaGVkdWxlUmVxdWVzdBofLmtxdWV1ZXkudjEuUHV0U2NoZWR1bGVSZXNwb25zZRJUCg1MaXN0U2NoZWR1bGVzEiAua3F1ZXVleS52MS5MaXN0U2NoZWR1bGVzUmVxdWVzdBohLmtxdWV1ZXkudjEuTGlzdFNjaGVkdWxlc1Jlc3BvbnNlElEKDkRlbGV0ZVNjaGVkdWxlEhsua3F1ZXVleS52MS5TY2hlZHVsZVJlcXVlc3QaIi5rcXVldWV5LnYxLkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USUAoNUGF1c2VTY2hlZHVsZRIbLmtxdWV1ZXkudjEuU2NoZWR1bGVSZXF1ZXN0GiIua3F1ZXVleS52MS5DaGFuZ2VTY2hlZHVsZVJlc3BvbnNlElEKDlJlc3VtZVNjaGVkdWxlEhsua3F1ZXVleS52MS5TY2hlZHVsZVJlcXVlc3QaIi5rcXVldWV5LnYxLkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USSwoLUnVuU2NoZWR1bGUSGy5rcXVldWV5LnYxLlNjaGVkdWxlUmVxdWVzdBofLmtxdWV1ZXkudjEuUnVuU2NoZWR1bGVSZXNwb25zZRJICgpQYXVzZUdyb3VwEhgua3F1ZXVleS52MS5Hcm91cFJlcXVlc3QaIC5rcXVldWV5LnYxLkNoYW5nZUdyb3Vwc1Jlc3BvbnNlEkkKC1Jlc3VtZUdyb3VwEhgua3F1ZXVleS52MS5Hcm91cFJlcXVlc3QaIC5rcXVldWV5LnYxLkNoYW5nZUdyb3Vwc1Jlc3BvbnNlElUKDlNldEdyb3VwTGltaXRzEiEua3F1ZXVleS52MS5TZXRHcm91cExpbWl0c1JlcXVlc3QaIC5rcXVldWV5LnYxLkNoYW5nZUdyb3Vwc1Jlc3BvbnNlElcKDkV4cG9ydE1lc3NhZ2VzEiEua3F1ZXVleS52MS5FeHBvcnRNZXNzYWdlc1JlcXVlc3QaIi5rcXVldWV5LnYxLkV4cG9ydE1lc3NhZ2VzUmVzcG9uc2USVwoOUmVtb3ZlTWVzc2FnZXMSIS5rcXVldWV5LnYxLlJlbW92ZU1lc3NhZ2VzUmVxdWVzdBoiLmtxdWV1ZXkudjEuUmVtb3ZlTWVzc2FnZXNSZXNwb25zZRJXCg5JbXBvcnRNZXNzYWdlcxIhLmtxdWV1ZXkudjEuSW1wb3J0TWVzc2FnZXNSZXF1ZXN0GiIua3F1ZXVleS52MS5JbXBvcnRNZXNzYWdlc1Jlc3BvbnNlEksKCkxvY2tFeHBvcnQSHS5rcXVldWV5LnYxLkxvY2tFeHBvcnRSZXF1ZXN0Gh4ua3F1ZXVleS52MS5Mb2NrRXhwb3J0UmVzcG9uc2VCFloUa3F1ZXVleS92MTtrcXVldWV5djFiBnByb3RvMw", [file_kqueuey_v1_error, file_kqueuey_v1_job_types, file_kqueuey_v1_queue]);
 
 /**
  * @generated from message kqueuey.v1.CancelMessageRequest
@@ -142,6 +142,191 @@ export const CancelMessagesResponseSchema: GenMessage<CancelMessagesResponse> = 
   messageDesc(file_kqueuey_v1_jobs, 2);
 
 /**
+ * @generated from message kqueuey.v1.ListChildrenRequest
+ */
+export type ListChildrenRequest = Message<"kqueuey.v1.ListChildrenRequest"> & {
+  /**
+   * The queue to which the parent was sent.
+   */
+  queue: string;
+
+  messageId: string;
+
+  /**
+   * Lists only the dead letters.
+   */
+  deadOnly: boolean;
+
+  /**
+   * 1 to 1,000. Defaults to 100.
+   */
+  maxResults: number;
+
+  /**
+   * The `cursor` of the previous response to the same request.
+   */
+  cursor: string;
+};
+
+/**
+ * Describes the message kqueuey.v1.ListChildrenRequest.
+ * Use `create(ListChildrenRequestSchema)` to create a new message.
+ */
+export const ListChildrenRequestSchema: GenMessage<ListChildrenRequest> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_jobs, 3);
+
+/**
+ * @generated from message kqueuey.v1.ListChildrenResponse
+ */
+export type ListChildrenResponse = Message<"kqueuey.v1.ListChildrenResponse"> & {
+  children: Child[];
+
+  /**
+   * Continues the listing. It is empty on the last page.
+   */
+  cursor: string;
+
+  /**
+   * The number of queues that the listing lacks, because they are unavailable.
+   */
+  unavailable: number;
+
+  /**
+   * The number of children that the listing lacks, because the caller may not inspect their queues.
+   */
+  forbidden: number;
+};
+
+/**
+ * Describes the message kqueuey.v1.ListChildrenResponse.
+ * Use `create(ListChildrenResponseSchema)` to create a new message.
+ */
+export const ListChildrenResponseSchema: GenMessage<ListChildrenResponse> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_jobs, 4);
+
+/**
+ * A message that holds an unfinished place in a parent, or in one of that parent's descendants.
+ *
+ * @generated from message kqueuey.v1.Child
+ */
+export type Child = Message<"kqueuey.v1.Child"> & {
+  /**
+   * The queue that stores the message.
+   */
+  queue: string;
+
+  /**
+   * For a dead letter, the queue in which it failed.
+   */
+  source?: string | undefined;
+
+  messageId: string;
+
+  /**
+   * As in a peek of `queue`.
+   */
+  sequence: bigint;
+
+  /**
+   * `available`, `delayed`, `in_flight`, `moving`, `dead`, or `waiting` for a parent that waits for its own children.
+   */
+  state: string;
+
+  /**
+   * The place that the message holds.
+   */
+  parent?: ParentRef | undefined;
+
+  /**
+   * Set if the message is itself a parent.
+   */
+  children?: ChildCounts | undefined;
+};
+
+/**
+ * Describes the message kqueuey.v1.Child.
+ * Use `create(ChildSchema)` to create a new message.
+ */
+export const ChildSchema: GenMessage<Child> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_jobs, 5);
+
+/**
+ * Names a parent, and thereby all of its descendants.
+ *
+ * @generated from message kqueuey.v1.FlowRequest
+ */
+export type FlowRequest = Message<"kqueuey.v1.FlowRequest"> & {
+  /**
+   * The queue to which the parent was sent.
+   */
+  queue: string;
+
+  /**
+   * @generated from oneof kqueuey.v1.FlowRequest.target
+   */
+  target: {
+    value: string;
+    case: "messageId";
+  } | {
+    /**
+     * The id with which the parent was sent.
+     */
+    value: string;
+    case: "deduplicationId";
+  } | { case: undefined; value?: undefined };
+
+  requestId: string;
+};
+
+/**
+ * Describes the message kqueuey.v1.FlowRequest.
+ * Use `create(FlowRequestSchema)` to create a new message.
+ */
+export const FlowRequestSchema: GenMessage<FlowRequest> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_jobs, 6);
+
+/**
+ * @generated from message kqueuey.v1.RedriveChildrenResponse
+ */
+export type RedriveChildrenResponse = Message<"kqueuey.v1.RedriveChildrenResponse"> & {
+  redriven: number;
+
+  /**
+   * The dead letters that have stayed where they are.
+   */
+  left: LeftMessages[];
+};
+
+/**
+ * Describes the message kqueuey.v1.RedriveChildrenResponse.
+ * Use `create(RedriveChildrenResponseSchema)` to create a new message.
+ */
+export const RedriveChildrenResponseSchema: GenMessage<RedriveChildrenResponse> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_jobs, 7);
+
+/**
+ * @generated from message kqueuey.v1.CancelFlowResponse
+ */
+export type CancelFlowResponse = Message<"kqueuey.v1.CancelFlowResponse"> & {
+  /**
+   * As in ChangeMessageResponse, for the parent itself.
+   */
+  outcome: string;
+
+  /**
+   * The number of descendants that this call has cancelled.
+   */
+  descendants: number;
+};
+
+/**
+ * Describes the message kqueuey.v1.CancelFlowResponse.
+ * Use `create(CancelFlowResponseSchema)` to create a new message.
+ */
+export const CancelFlowResponseSchema: GenMessage<CancelFlowResponse> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_jobs, 8);
+
+/**
  * @generated from message kqueuey.v1.GroupRequest
  */
 export type GroupRequest = Message<"kqueuey.v1.GroupRequest"> & {
@@ -157,7 +342,7 @@ export type GroupRequest = Message<"kqueuey.v1.GroupRequest"> & {
  * Use `create(GroupRequestSchema)` to create a new message.
  */
 export const GroupRequestSchema: GenMessage<GroupRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 3);
+  messageDesc(file_kqueuey_v1_jobs, 9);
 
 /**
  * @generated from message kqueuey.v1.SetGroupLimitsRequest
@@ -178,7 +363,7 @@ export type SetGroupLimitsRequest = Message<"kqueuey.v1.SetGroupLimitsRequest"> 
  * Use `create(SetGroupLimitsRequestSchema)` to create a new message.
  */
 export const SetGroupLimitsRequestSchema: GenMessage<SetGroupLimitsRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 4);
+  messageDesc(file_kqueuey_v1_jobs, 10);
 
 /**
  * A change of one group's own limit. A part that is neither set nor removed stays as it currently is for the group.
@@ -211,7 +396,7 @@ export type LimitChange = Message<"kqueuey.v1.LimitChange"> & {
  * Use `create(LimitChangeSchema)` to create a new message.
  */
 export const LimitChangeSchema: GenMessage<LimitChange> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 5);
+  messageDesc(file_kqueuey_v1_jobs, 11);
 
 /**
  * @generated from message kqueuey.v1.ChangeGroupsResponse
@@ -224,7 +409,7 @@ export type ChangeGroupsResponse = Message<"kqueuey.v1.ChangeGroupsResponse"> & 
  * Use `create(ChangeGroupsResponseSchema)` to create a new message.
  */
 export const ChangeGroupsResponseSchema: GenMessage<ChangeGroupsResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 6);
+  messageDesc(file_kqueuey_v1_jobs, 12);
 
 /**
  * @generated from message kqueuey.v1.RescheduleMessageRequest
@@ -269,7 +454,7 @@ export type RescheduleMessageRequest = Message<"kqueuey.v1.RescheduleMessageRequ
  * Use `create(RescheduleMessageRequestSchema)` to create a new message.
  */
 export const RescheduleMessageRequestSchema: GenMessage<RescheduleMessageRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 7);
+  messageDesc(file_kqueuey_v1_jobs, 13);
 
 /**
  * @generated from message kqueuey.v1.RetryMessageRequest
@@ -300,7 +485,7 @@ export type RetryMessageRequest = Message<"kqueuey.v1.RetryMessageRequest"> & {
  * Use `create(RetryMessageRequestSchema)` to create a new message.
  */
 export const RetryMessageRequestSchema: GenMessage<RetryMessageRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 8);
+  messageDesc(file_kqueuey_v1_jobs, 14);
 
 /**
  * @generated from message kqueuey.v1.DeleteDeadLettersRequest
@@ -321,7 +506,7 @@ export type DeleteDeadLettersRequest = Message<"kqueuey.v1.DeleteDeadLettersRequ
  * Use `create(DeleteDeadLettersRequestSchema)` to create a new message.
  */
 export const DeleteDeadLettersRequestSchema: GenMessage<DeleteDeadLettersRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 9);
+  messageDesc(file_kqueuey_v1_jobs, 15);
 
 /**
  * @generated from message kqueuey.v1.DeleteDeadLettersResponse
@@ -348,7 +533,7 @@ export type DeleteDeadLettersResponse = Message<"kqueuey.v1.DeleteDeadLettersRes
  * Use `create(DeleteDeadLettersResponseSchema)` to create a new message.
  */
 export const DeleteDeadLettersResponseSchema: GenMessage<DeleteDeadLettersResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 10);
+  messageDesc(file_kqueuey_v1_jobs, 16);
 
 /**
  * @generated from message kqueuey.v1.ChangeMessageResponse
@@ -369,7 +554,7 @@ export type ChangeMessageResponse = Message<"kqueuey.v1.ChangeMessageResponse"> 
  * Use `create(ChangeMessageResponseSchema)` to create a new message.
  */
 export const ChangeMessageResponseSchema: GenMessage<ChangeMessageResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 11);
+  messageDesc(file_kqueuey_v1_jobs, 17);
 
 /**
  * @generated from message kqueuey.v1.CompleteRequest
@@ -412,7 +597,7 @@ export type CompleteRequest = Message<"kqueuey.v1.CompleteRequest"> & {
  * Use `create(CompleteRequestSchema)` to create a new message.
  */
 export const CompleteRequestSchema: GenMessage<CompleteRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 12);
+  messageDesc(file_kqueuey_v1_jobs, 18);
 
 /**
  * A message that is sent together with an acknowledgement.
@@ -438,7 +623,7 @@ export type FollowUpMessage = Message<"kqueuey.v1.FollowUpMessage"> & {
  * Use `create(FollowUpMessageSchema)` to create a new message.
  */
 export const FollowUpMessageSchema: GenMessage<FollowUpMessage> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 13);
+  messageDesc(file_kqueuey_v1_jobs, 19);
 
 /**
  * @generated from message kqueuey.v1.CompleteResponse
@@ -460,7 +645,7 @@ export type CompleteResponse = Message<"kqueuey.v1.CompleteResponse"> & {
  * Use `create(CompleteResponseSchema)` to create a new message.
  */
 export const CompleteResponseSchema: GenMessage<CompleteResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 14);
+  messageDesc(file_kqueuey_v1_jobs, 20);
 
 /**
  * @generated from message kqueuey.v1.CompleteBatchRequest
@@ -485,7 +670,7 @@ export type CompleteBatchRequest = Message<"kqueuey.v1.CompleteBatchRequest"> & 
  * Use `create(CompleteBatchRequestSchema)` to create a new message.
  */
 export const CompleteBatchRequestSchema: GenMessage<CompleteBatchRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 15);
+  messageDesc(file_kqueuey_v1_jobs, 21);
 
 /**
  * The fields of a CompleteRequest. An entry may be retried in another batch, or with Complete.
@@ -519,7 +704,7 @@ export type CompleteEntry = Message<"kqueuey.v1.CompleteEntry"> & {
  * Use `create(CompleteEntrySchema)` to create a new message.
  */
 export const CompleteEntrySchema: GenMessage<CompleteEntry> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 16);
+  messageDesc(file_kqueuey_v1_jobs, 22);
 
 /**
  * @generated from message kqueuey.v1.CompleteBatchResponse
@@ -536,7 +721,7 @@ export type CompleteBatchResponse = Message<"kqueuey.v1.CompleteBatchResponse"> 
  * Use `create(CompleteBatchResponseSchema)` to create a new message.
  */
 export const CompleteBatchResponseSchema: GenMessage<CompleteBatchResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 17);
+  messageDesc(file_kqueuey_v1_jobs, 23);
 
 /**
  * @generated from message kqueuey.v1.CompleteResult
@@ -560,7 +745,7 @@ export type CompleteResult = Message<"kqueuey.v1.CompleteResult"> & {
  * Use `create(CompleteResultSchema)` to create a new message.
  */
 export const CompleteResultSchema: GenMessage<CompleteResult> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 18);
+  messageDesc(file_kqueuey_v1_jobs, 24);
 
 /**
  * @generated from message kqueuey.v1.GetResultRequest
@@ -596,7 +781,7 @@ export type GetResultRequest = Message<"kqueuey.v1.GetResultRequest"> & {
  * Use `create(GetResultRequestSchema)` to create a new message.
  */
 export const GetResultRequestSchema: GenMessage<GetResultRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 19);
+  messageDesc(file_kqueuey_v1_jobs, 25);
 
 /**
  * @generated from message kqueuey.v1.GetResultResponse
@@ -654,7 +839,7 @@ export type GetResultResponse = Message<"kqueuey.v1.GetResultResponse"> & {
  * Use `create(GetResultResponseSchema)` to create a new message.
  */
 export const GetResultResponseSchema: GenMessage<GetResultResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 20);
+  messageDesc(file_kqueuey_v1_jobs, 26);
 
 /**
  * The status of one of several messages. The fields are described in GetResultResponse.
@@ -689,7 +874,7 @@ export type MessageResult = Message<"kqueuey.v1.MessageResult"> & {
  * Use `create(MessageResultSchema)` to create a new message.
  */
 export const MessageResultSchema: GenMessage<MessageResult> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 21);
+  messageDesc(file_kqueuey_v1_jobs, 27);
 
 /**
  * What a schedule sends, and when.
@@ -741,7 +926,7 @@ export type ScheduleDefinition = Message<"kqueuey.v1.ScheduleDefinition"> & {
  * Use `create(ScheduleDefinitionSchema)` to create a new message.
  */
 export const ScheduleDefinitionSchema: GenMessage<ScheduleDefinition> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 22);
+  messageDesc(file_kqueuey_v1_jobs, 28);
 
 /**
  * @generated from message kqueuey.v1.Schedule
@@ -774,7 +959,7 @@ export type Schedule = Message<"kqueuey.v1.Schedule"> & {
  * Use `create(ScheduleSchema)` to create a new message.
  */
 export const ScheduleSchema: GenMessage<Schedule> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 23);
+  messageDesc(file_kqueuey_v1_jobs, 29);
 
 /**
  * @generated from message kqueuey.v1.PutScheduleRequest
@@ -802,7 +987,7 @@ export type PutScheduleRequest = Message<"kqueuey.v1.PutScheduleRequest"> & {
  * Use `create(PutScheduleRequestSchema)` to create a new message.
  */
 export const PutScheduleRequestSchema: GenMessage<PutScheduleRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 24);
+  messageDesc(file_kqueuey_v1_jobs, 30);
 
 /**
  * @generated from message kqueuey.v1.PutScheduleResponse
@@ -824,7 +1009,7 @@ export type PutScheduleResponse = Message<"kqueuey.v1.PutScheduleResponse"> & {
  * Use `create(PutScheduleResponseSchema)` to create a new message.
  */
 export const PutScheduleResponseSchema: GenMessage<PutScheduleResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 25);
+  messageDesc(file_kqueuey_v1_jobs, 31);
 
 /**
  * @generated from message kqueuey.v1.ListSchedulesRequest
@@ -856,7 +1041,7 @@ export type ListSchedulesRequest = Message<"kqueuey.v1.ListSchedulesRequest"> & 
  * Use `create(ListSchedulesRequestSchema)` to create a new message.
  */
 export const ListSchedulesRequestSchema: GenMessage<ListSchedulesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 26);
+  messageDesc(file_kqueuey_v1_jobs, 32);
 
 /**
  * @generated from message kqueuey.v1.ListSchedulesResponse
@@ -875,7 +1060,7 @@ export type ListSchedulesResponse = Message<"kqueuey.v1.ListSchedulesResponse"> 
  * Use `create(ListSchedulesResponseSchema)` to create a new message.
  */
 export const ListSchedulesResponseSchema: GenMessage<ListSchedulesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 27);
+  messageDesc(file_kqueuey_v1_jobs, 33);
 
 /**
  * @generated from message kqueuey.v1.ScheduleRequest
@@ -893,7 +1078,7 @@ export type ScheduleRequest = Message<"kqueuey.v1.ScheduleRequest"> & {
  * Use `create(ScheduleRequestSchema)` to create a new message.
  */
 export const ScheduleRequestSchema: GenMessage<ScheduleRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 28);
+  messageDesc(file_kqueuey_v1_jobs, 34);
 
 /**
  * @generated from message kqueuey.v1.ChangeScheduleResponse
@@ -910,7 +1095,7 @@ export type ChangeScheduleResponse = Message<"kqueuey.v1.ChangeScheduleResponse"
  * Use `create(ChangeScheduleResponseSchema)` to create a new message.
  */
 export const ChangeScheduleResponseSchema: GenMessage<ChangeScheduleResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 29);
+  messageDesc(file_kqueuey_v1_jobs, 35);
 
 /**
  * @generated from message kqueuey.v1.RunScheduleResponse
@@ -924,7 +1109,7 @@ export type RunScheduleResponse = Message<"kqueuey.v1.RunScheduleResponse"> & {
  * Use `create(RunScheduleResponseSchema)` to create a new message.
  */
 export const RunScheduleResponseSchema: GenMessage<RunScheduleResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 30);
+  messageDesc(file_kqueuey_v1_jobs, 36);
 
 /**
  * @generated from message kqueuey.v1.ExportMessagesRequest
@@ -948,7 +1133,7 @@ export type ExportMessagesRequest = Message<"kqueuey.v1.ExportMessagesRequest"> 
  * Use `create(ExportMessagesRequestSchema)` to create a new message.
  */
 export const ExportMessagesRequestSchema: GenMessage<ExportMessagesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 31);
+  messageDesc(file_kqueuey_v1_jobs, 37);
 
 /**
  * @generated from message kqueuey.v1.ExportMessagesResponse
@@ -975,7 +1160,7 @@ export type ExportMessagesResponse = Message<"kqueuey.v1.ExportMessagesResponse"
  * Use `create(ExportMessagesResponseSchema)` to create a new message.
  */
 export const ExportMessagesResponseSchema: GenMessage<ExportMessagesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 32);
+  messageDesc(file_kqueuey_v1_jobs, 38);
 
 /**
  * @generated from message kqueuey.v1.ExportedMessage
@@ -1017,7 +1202,7 @@ export type ExportedMessage = Message<"kqueuey.v1.ExportedMessage"> & {
  * Use `create(ExportedMessageSchema)` to create a new message.
  */
 export const ExportedMessageSchema: GenMessage<ExportedMessage> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 33);
+  messageDesc(file_kqueuey_v1_jobs, 39);
 
 /**
  * Of two messages with the same `source`, the one with the higher `sequence` is newer. Both numbers are below 2^48.
@@ -1035,7 +1220,7 @@ export type SendOrder = Message<"kqueuey.v1.SendOrder"> & {
  * Use `create(SendOrderSchema)` to create a new message.
  */
 export const SendOrderSchema: GenMessage<SendOrder> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 34);
+  messageDesc(file_kqueuey_v1_jobs, 40);
 
 /**
  * @generated from message kqueuey.v1.ImportMessagesRequest
@@ -1054,7 +1239,7 @@ export type ImportMessagesRequest = Message<"kqueuey.v1.ImportMessagesRequest"> 
  * Use `create(ImportMessagesRequestSchema)` to create a new message.
  */
 export const ImportMessagesRequestSchema: GenMessage<ImportMessagesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 35);
+  messageDesc(file_kqueuey_v1_jobs, 41);
 
 /**
  * @generated from message kqueuey.v1.ImportedMessage
@@ -1078,7 +1263,7 @@ export type ImportedMessage = Message<"kqueuey.v1.ImportedMessage"> & {
  * Use `create(ImportedMessageSchema)` to create a new message.
  */
 export const ImportedMessageSchema: GenMessage<ImportedMessage> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 36);
+  messageDesc(file_kqueuey_v1_jobs, 42);
 
 /**
  * @generated from message kqueuey.v1.ImportMessagesResponse
@@ -1095,7 +1280,7 @@ export type ImportMessagesResponse = Message<"kqueuey.v1.ImportMessagesResponse"
  * Use `create(ImportMessagesResponseSchema)` to create a new message.
  */
 export const ImportMessagesResponseSchema: GenMessage<ImportMessagesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 37);
+  messageDesc(file_kqueuey_v1_jobs, 43);
 
 /**
  * @generated from message kqueuey.v1.ImportResult
@@ -1117,7 +1302,7 @@ export type ImportResult = Message<"kqueuey.v1.ImportResult"> & {
  * Use `create(ImportResultSchema)` to create a new message.
  */
 export const ImportResultSchema: GenMessage<ImportResult> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 38);
+  messageDesc(file_kqueuey_v1_jobs, 44);
 
 /**
  * @generated from message kqueuey.v1.LockExportRequest
@@ -1141,7 +1326,7 @@ export type LockExportRequest = Message<"kqueuey.v1.LockExportRequest"> & {
  * Use `create(LockExportRequestSchema)` to create a new message.
  */
 export const LockExportRequestSchema: GenMessage<LockExportRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 39);
+  messageDesc(file_kqueuey_v1_jobs, 45);
 
 /**
  * @generated from message kqueuey.v1.LockExportResponse
@@ -1158,7 +1343,7 @@ export type LockExportResponse = Message<"kqueuey.v1.LockExportResponse"> & {
  * Use `create(LockExportResponseSchema)` to create a new message.
  */
 export const LockExportResponseSchema: GenMessage<LockExportResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 40);
+  messageDesc(file_kqueuey_v1_jobs, 46);
 
 /**
  * @generated from message kqueuey.v1.RemoveMessagesRequest
@@ -1177,7 +1362,7 @@ export type RemoveMessagesRequest = Message<"kqueuey.v1.RemoveMessagesRequest"> 
  * Use `create(RemoveMessagesRequestSchema)` to create a new message.
  */
 export const RemoveMessagesRequestSchema: GenMessage<RemoveMessagesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 41);
+  messageDesc(file_kqueuey_v1_jobs, 47);
 
 /**
  * @generated from message kqueuey.v1.RemoveMessagesResponse
@@ -1190,7 +1375,7 @@ export type RemoveMessagesResponse = Message<"kqueuey.v1.RemoveMessagesResponse"
  * Use `create(RemoveMessagesResponseSchema)` to create a new message.
  */
 export const RemoveMessagesResponseSchema: GenMessage<RemoveMessagesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 42);
+  messageDesc(file_kqueuey_v1_jobs, 48);
 
 /**
  * Acts on single messages, returns their results and manages schedules. `request_id` works as in QueueService.
