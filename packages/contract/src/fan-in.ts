@@ -38,18 +38,34 @@ export const FAN_IN_RECEIVE_ATTRIBUTES = {
 /** Returns whether the options include any of those of a parent, a child or an heir. */
 export function usesFanIn(job: HotJobOptions | undefined): boolean {
   if (job === undefined) return false;
-  const { children, allowFailures, parent, inheritsParent } = job;
+  const { children, allowFailures, parent, inheritsParent, joins = "" } = job;
   return (
     children !== undefined ||
     parent !== undefined ||
     allowFailures === true ||
-    inheritsParent === true
+    inheritsParent === true ||
+    joins !== ""
   );
 }
 
 /** Returns why a message for a queue cannot have its fan-in options, or undefined if it can. */
 export function describeInvalidFanIn(message: FanInMessage, use: FanInUse): string | undefined {
-  return describeInvalidParent(message, use) ?? describeInvalidChild(message, use);
+  return (
+    describeInvalidParent(message, use) ??
+    describeInvalidJoin(message) ??
+    describeInvalidChild(message, use)
+  );
+}
+
+function describeInvalidJoin({ job = {}, deduplicationId }: FanInMessage): string | undefined {
+  if ((job.joins ?? "") === "") return undefined;
+  if (job.children === undefined)
+    return "only a parent can join the parent of a job: set the number of children, or remove joins";
+  if (job.parent !== undefined)
+    return "a parent cannot both name its own parent and join that of a job: remove one of the options";
+  if (deduplicationId === undefined)
+    return "a parent that joins the parent of a job must have a deduplication key, so that a retry of the job does not add it again";
+  return undefined;
 }
 
 function describeInvalidParent(

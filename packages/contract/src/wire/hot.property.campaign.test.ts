@@ -136,8 +136,13 @@ describe("send", () => {
       cost: maybe(u32),
       children: maybe(u32),
       allowFailures: maybe(fc.constant(true)),
-      parent: maybe(fc.record({ queue: text, id: text, index: maybe(u32) }).map(present)),
+      parent: maybe(
+        fc
+          .record({ queue: text, id: text, index: maybe(u32), repair: maybe(fc.constant(true)) })
+          .map(present),
+      ),
       inheritsParent: maybe(fc.constant(true)),
+      joins: maybe(name),
     })
     .map(present)
     .filter((options) => Object.keys(options).length > 0);

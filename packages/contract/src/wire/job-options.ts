@@ -18,6 +18,8 @@ export interface HotJobOptions {
   readonly allowFailures?: boolean | undefined;
   readonly parent?: HotParentRef | undefined;
   readonly inheritsParent?: boolean | undefined;
+  /** The receipt handle of the running job that sends this parent. */
+  readonly joins?: string | undefined;
 }
 
 /** The place of a child in its parent. */
@@ -25,6 +27,8 @@ interface HotParentRef {
   readonly queue: string;
   readonly id: string;
   readonly index?: number | undefined;
+  /** Sends the child again if its place has failed. */
+  readonly repair?: boolean | undefined;
 }
 
 /** Writes the options as field `field`. */
@@ -42,14 +46,16 @@ export function encodeJobOptions(writer: WireWriter, field: number, job: HotJobO
   if (parent !== undefined) encodeParentRef(writer, parent);
   writer.boolFieldUnlessFalse(10, job.inheritsParent === true);
   if (job.cost !== undefined) writer.uintField(11, job.cost);
+  writer.textFieldUnlessEmpty(12, job.joins ?? "");
   writer.end(mark);
 }
 
-function encodeParentRef(writer: WireWriter, { queue, id, index }: HotParentRef): void {
+function encodeParentRef(writer: WireWriter, { queue, id, index, repair }: HotParentRef): void {
   const mark = writer.begin(9, queue.length + id.length + 8);
   writer.textFieldUnlessEmpty(1, queue);
   writer.textFieldUnlessEmpty(2, id);
   if (index !== undefined) writer.uintField(3, index);
+  writer.boolFieldUnlessFalse(4, repair === true);
   writer.end(mark);
 }
 
@@ -63,7 +69,7 @@ export function decodeJobOptions(
 ): HotJobOptions | undefined {
   const outer = reader.enter();
   let { priority, ttlMs, slot, uniqueSlot, maxDelayMs, keepResultMs } = earlier ?? NO_OPTIONS;
-  let { children, allowFailures, parent, inheritsParent, cost } = earlier ?? NO_OPTIONS;
+  let { children, allowFailures, parent, inheritsParent, cost, joins } = earlier ?? NO_OPTIONS;
   while (reader.next()) {
     if (reader.field === 1) priority = reader.text();
     else if (reader.field === 2) ttlMs = reader.uint32();
@@ -76,6 +82,7 @@ export function decodeJobOptions(
     else if (reader.field === 9) parent = decodeParentRef(reader, parent);
     else if (reader.field === 10) inheritsParent = reader.bool();
     else if (reader.field === 11) cost = reader.uint32();
+    else if (reader.field === 12) joins = reader.text();
     else reader.skip();
   }
   reader.leave(outer);
@@ -91,20 +98,22 @@ export function decodeJobOptions(
     allowFailures,
     parent,
     inheritsParent,
+    joins,
   });
 }
 
 function decodeParentRef(reader: WireReader, earlier: HotParentRef | undefined): HotParentRef {
   const outer = reader.enter();
-  let { queue, id, index } = earlier ?? NO_PARENT;
+  let { queue, id, index, repair } = earlier ?? NO_PARENT;
   while (reader.next()) {
     if (reader.field === 1) queue = reader.text();
     else if (reader.field === 2) id = reader.text();
     else if (reader.field === 3) index = reader.uint32();
+    else if (reader.field === 4) repair = reader.bool() || undefined;
     else reader.skip();
   }
   reader.leave(outer);
-  return { queue, id, index };
+  return { queue, id, index, repair };
 }
 
 /** Returns the options without the fields that have their protobuf default, or undefined if no field remains. */
@@ -117,7 +126,8 @@ export function jobOptionsOf(job: HotJobOptions): HotJobOptions | undefined {
   const { maxDelayMs, cost, children, parent } = job;
   const allowFailures = job.allowFailures || undefined;
   const inheritsParent = job.inheritsParent || undefined;
-  if ((children ?? allowFailures ?? parent ?? inheritsParent) !== undefined)
+  const joins = job.joins || undefined;
+  if ((children ?? allowFailures ?? parent ?? inheritsParent ?? joins) !== undefined)
     return {
       priority,
       ttlMs,
@@ -130,6 +140,7 @@ export function jobOptionsOf(job: HotJobOptions): HotJobOptions | undefined {
       allowFailures,
       parent,
       inheritsParent,
+      joins,
     };
   if ((priority ?? ttlMs ?? slot ?? uniqueSlot ?? maxDelayMs ?? keepResultMs ?? cost) === undefined)
     return undefined;

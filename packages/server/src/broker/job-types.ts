@@ -7,7 +7,10 @@ import type { HotChildCounts, HotJobOptions } from "@kqueuey/contract";
 /** The priority of a message in a standard queue. */
 export type Priority = "high" | "normal" | "low";
 
-type FanInOptions = Pick<HotJobOptions, "children" | "allowFailures" | "parent" | "inheritsParent">;
+type FanInOptions = Pick<
+  HotJobOptions,
+  "children" | "allowFailures" | "parent" | "inheritsParent" | "joins"
+>;
 
 /** The job control options of one message. As in the protocol, "" and 0 mean unset, except for `maxDelayMs`. */
 export interface JobOptions extends FanInOptions {
