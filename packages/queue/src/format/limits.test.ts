@@ -42,6 +42,7 @@ it("the limits equal those of every released version", () => {
     SCAN_MESSAGES_MAX: 32_768,
     SCAN_CHANGES_MAX: 1_000,
     SCAN_SPAN_MAX: 2_097_152,
+    SCAN_PARENTS_MAX: 1_000,
     GROUP_STEPS_MAX: 512,
     FIFO_EXPIRY_BYTES_MAX: 256 * KIB,
     IDEMPOTENCY_WINDOW_MS: MINUTE,

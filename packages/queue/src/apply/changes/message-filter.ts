@@ -3,6 +3,7 @@
 import { equalBytes } from "@kqueuey/base";
 import type { FilterTerm } from "../../format/commands/cancel-matching.ts";
 import { keyOfSource } from "../../format/dead-letters/recorded-source.ts";
+import type { ParentAddress } from "../../format/fan-in/place.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
 import { sourceKeyOf } from "../../state/pages/source-tally.ts";
 import { findGroup, type QueuePage, type QueueState } from "../../state/queue.ts";
@@ -28,6 +29,10 @@ function matcherOfTerm(queue: QueueState, term: FilterTerm): Matcher | undefined
       const keys = new Set(term.sources.map(keyOfSource));
       return keys.size === 0 ? undefined : (page, at) => keys.has(sourceKeyOf(page, at));
     }
+    case "place":
+      return term.parents.length === 0 ? undefined : matcherOfParents(term.parents);
+    case "not-parent":
+      return (page, position) => page.jobs?.options(position)?.children === undefined;
   }
 }
 
@@ -42,5 +47,19 @@ function matcherOfGroup(queue: QueueState, keyBytes: Uint8Array): Matcher | unde
     // The row of a follow-up message has no group, or that of the message whose acknowledgement has sent it.
     const { groupKey } = followUp.options;
     return groupKey !== undefined && equalBytes(groupKey, keyBytes);
+  };
+}
+
+/** Returns a matcher for the messages that hold a place in one of the parents. It is valid in every queue. */
+export function matcherOfParents(parents: readonly ParentAddress[]): Matcher {
+  // Looking up a number avoids building a key for every message that a scan examines.
+  const bySequence = new Map<number, ParentAddress[]>();
+  for (const parent of parents)
+    bySequence.set(parent.sequence, [...(bySequence.get(parent.sequence) ?? []), parent]);
+  return (page, position) => {
+    const place = page.jobs?.options(position)?.place;
+    if (place === undefined) return false;
+    const candidates = bySequence.get(place.sequence) ?? [];
+    return candidates.some((each) => each.queueId === place.queueId && each.group === place.group);
   };
 }

@@ -7,6 +7,7 @@ import {
   type ByteReader,
   type ByteWriter,
   type Codec,
+  custom,
   list,
   oneOf,
   raw,
@@ -21,8 +22,10 @@ import {
   type RecordedSource,
   SELECTED_SOURCES_MAX,
 } from "../dead-letters/recorded-source.ts";
+import { decodeParentAddress, encodeParentAddress, type ParentAddress } from "../fan-in/place.ts";
 import type { QueueId } from "../ids.ts";
 import { KEY_BYTES } from "../keys.ts";
+import { SCAN_PARENTS_MAX } from "../limits.ts";
 import { COMMAND, type RequestId } from "./command.ts";
 import { begin, end } from "./command-encoders.ts";
 import type { ScanProgress } from "./outcome.ts";
@@ -32,7 +35,11 @@ export type FilterTerm =
   /** The message belongs to the message group with this key. */
   | { readonly kind: "group"; readonly key: Uint8Array }
   /** The message has one of these recorded sources. */
-  | { readonly kind: "source"; readonly sources: readonly RecordedSource[] };
+  | { readonly kind: "source"; readonly sources: readonly RecordedSource[] }
+  /** The message holds a place in one of these parents. Dead letters and messages in the outbox keep their places. */
+  | { readonly kind: "place"; readonly parents: readonly ParentAddress[] }
+  /** The message was not sent as a parent. */
+  | { readonly kind: "not-parent" };
 
 /** What a scan does to the matching messages. The order must not change, because the index is persisted. */
 const SCAN_ACTIONS = [
@@ -56,6 +63,11 @@ export interface ScanStep {
 const FILTER_TERM = union<FilterTerm>({
   group: [1, { key: raw(KEY_BYTES) }],
   source: [2, { sources: list(u16, RECORDED_SOURCE, SELECTED_SOURCES_MAX) }],
+  place: [
+    3,
+    { parents: list(u16, custom(encodeParentAddress, decodeParentAddress), SCAN_PARENTS_MAX) },
+  ],
+  "not-parent": [4, {}],
 });
 
 const SCAN_STEP = struct<ScanStep>({
