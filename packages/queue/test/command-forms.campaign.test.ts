@@ -202,6 +202,7 @@ syncQueue, paused groups        99     e8612b98  12             1           []  
 holdGroupsInOrder               44     4deebd8e  12             1           []            3
 syncQueue, resumes              109    9872b6bf  12             1           []            5
 sendJobs, cost                  56     4b77cae8  12             1           [36]          5
+sendJobs, free slot             73     d203bd36  12             1           [53]          5
 sendKeyed, cost                 178    70045f61  12             3           [86 158]      5
 complete, cost                  75     32a55f44  12             2           [55]          5
 completeBatch, cost             77     6ff63670  12             2           [57]          3

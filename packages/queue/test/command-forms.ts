@@ -518,6 +518,11 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
     },
   }),
   "sendJobs, cost": encodeJobCommand({ op: "sendJobs", queue, messages: [costly] }),
+  "sendJobs, free slot": encodeJobCommand({
+    op: "sendJobs",
+    queue,
+    messages: [{ place, slot: "s", needsFreeSlot: true }],
+  }),
   "sendKeyed, cost": encodeKeyedBatch({
     isPublish: false,
     parts: ["a", "b"].map((id) =>

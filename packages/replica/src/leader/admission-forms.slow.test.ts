@@ -186,6 +186,7 @@ syncQueue, paused groups        11       admitted         direct
 holdGroupsInOrder               11       admitted         direct
 syncQueue, resumes              11       admitted         direct
 sendJobs, cost                  11       STORAGE_FULL     direct
+sendJobs, free slot             11       STORAGE_FULL     direct
 sendKeyed, cost                 11       STORAGE_FULL     direct
 complete, cost                  11       waits            direct
 completeBatch, cost             11       wrong-state      direct

@@ -10,7 +10,7 @@ import type { QueueState } from "../../state/queue.ts";
 import { type Call, queueOf, reject, rejectAsFull } from "../call.ts";
 import { recordImportedKey } from "../dedup/imported-keys.ts";
 import { markKeyedParent } from "../fan-in/parents.ts";
-import { violatesUniqueness, whySlotRefuses } from "../messages/slot-precedence.ts";
+import { newestInSlot, violatesUniqueness, whySlotRefuses } from "../messages/slot-precedence.ts";
 import { joinOccupant } from "../messages/unique-slots.ts";
 import {
   MOVED_SEQUENCE,
@@ -117,8 +117,14 @@ function whyRefused(
   messages: readonly NewMessage[],
 ): RejectionReason | undefined {
   if (exceedsHardLimits(queue, messages)) return "limit-reached";
+  if (messages.some((message) => lacksFreeSlot(queue, message))) return "slot-conflict";
   const options = messages[0]?.options;
   const order = options?.imported?.order;
   if (order !== undefined && violatesUniqueness(queue, options)) return "slot-conflict";
   return order && whySlotRefuses(queue, options?.slot ?? "", order);
+}
+
+/** A message in flight counts too, because a successor would take the place of its retry. */
+function lacksFreeSlot(queue: QueueState, { options }: NewMessage): boolean {
+  return options.needsFreeSlot === true && newestInSlot(queue, options.slot ?? "") !== undefined;
 }

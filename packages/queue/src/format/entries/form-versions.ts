@@ -149,11 +149,11 @@ export function releaseJobsVersion(command: Uint8Array, fields: number): number 
 /**
  * A `sendJobs` needs version 7 if a message has an owner, or its retention period counts from its due time. It needs
  * version 8 if a message has a time in transit, version 9 if one is imported or unique, and version 10 if one has its
- * order in an outbox. The options of fan-in need version 11, and a cost needs version 12.
+ * order in an outbox. The options of fan-in need version 11, and a cost or `needsFreeSlot` version 12.
  */
 export function sendJobsVersion(command: Uint8Array, fields: number): number {
   const messages = readSendJobs(new ByteReader(command, fields), false);
-  if (messages.some(hasCost)) return 12;
+  if (messages.some(hasVersion12Option)) return 12;
   if (messages.some(({ options }) => usesFanIn(options))) return 11;
   if (messages.some(({ options }) => options.outboxOrder !== undefined)) return 10;
   if (messages.some(({ options }) => options.imported !== undefined || options.isUnique)) return 9;
@@ -171,7 +171,7 @@ export function sendJobsVersion(command: Uint8Array, fields: number): number {
 export function completeVersion(command: Uint8Array, fields: number): number {
   const reader = new ByteReader(command, fields);
   const { messages, omissionReason } = readCompletion(reader);
-  if (messages.some(hasCost)) return 12;
+  if (messages.some(hasVersion12Option)) return 12;
   if (messages.some(({ options }) => usesFanIn(options))) return 11;
   if (readPredecessors(reader).length > 0 || omissionReason !== "") return 10;
   if (messages.some(({ options }) => options.isUnique)) return 9;
@@ -181,11 +181,11 @@ export function completeVersion(command: Uint8Array, fields: number): number {
 /** A `completeBatch` needs version 12 if a follow-up message has a cost. */
 export function completeBatchVersion(command: Uint8Array, fields: number): number {
   const completions = readCompleteBatch(new ByteReader(command, fields));
-  return completions.some(({ messages }) => messages.some(hasCost)) ? 12 : 11;
+  return completions.some(({ messages }) => messages.some(hasVersion12Option)) ? 12 : 11;
 }
 
-function hasCost(message: Pick<LocatedJob, "options"> | undefined): boolean {
-  return message?.options.cost !== undefined;
+function hasVersion12Option(message: Pick<LocatedJob, "options"> | undefined): boolean {
+  return (message?.options.cost ?? message?.options.needsFreeSlot) !== undefined;
 }
 
 function isRetainedFromDue(message: Pick<LocatedJob, "options"> | undefined): boolean {
@@ -203,7 +203,7 @@ export function putScheduleVersion(command: Uint8Array, fields: number): number 
 /** A `storeRuns` needs version 9 if a message is unique, and version 12 if one has a cost. */
 export function storeRunsVersion(command: Uint8Array, fields: number): number {
   const offers = readStoreRuns(new ByteReader(command, fields));
-  if (offers.some(({ message }) => hasCost(message))) return 12;
+  if (offers.some(({ message }) => hasVersion12Option(message))) return 12;
   return offers.some(({ message }) => message?.options.isUnique) ? 9 : 7;
 }
 
@@ -239,7 +239,7 @@ export function deliverVersion(command: Uint8Array, fields: number): number {
   if (copies !== undefined && hasCopyCost(command, copies.messages)) return 12;
   for (const message of messages) {
     const job = message?.envelope.job;
-    if (job?.cost !== undefined || hasCost(job?.followUp)) return 12;
+    if (job?.cost !== undefined || hasVersion12Option(job?.followUp)) return 12;
   }
   if (copies?.sources !== undefined) return 11;
   if (messages.some((each) => each?.publish !== undefined && hasKeptMatch(each.publish))) return 11;

@@ -36,6 +36,8 @@ export interface FanInOptions {
   readonly place?: Place | undefined;
   /** Makes a follow-up message the *heir*, which takes over the place of the acknowledged message if that has one. */
   readonly inheritsParent?: true | undefined;
+  /** With `place` alone, rejects the send while the child's slot has any message. It needs feature level 11. */
+  readonly needsFreeSlot?: true | undefined;
 }
 
 /** What a parent knows about its places. */
@@ -51,6 +53,7 @@ const ALLOWS_FAILURES = 1;
 const HAS_CHILDREN = 2;
 const HAS_PLACE = 4;
 const INHERITS_PARENT = 8;
+const NEEDS_FREE_SLOT = 16;
 /** In a progress record, this flag accompanies `ALLOWS_FAILURES`. */
 const IS_WAITING = 2;
 
@@ -65,7 +68,8 @@ export function encodeFanInOptions(writer: ByteWriter, options: FanInOptions): v
   writer.u8(
     (children === undefined ? 0 : HAS_CHILDREN + (options.allowFailures ? ALLOWS_FAILURES : 0)) +
       (place === undefined ? 0 : HAS_PLACE) +
-      (options.inheritsParent ? INHERITS_PARENT : 0),
+      (options.inheritsParent ? INHERITS_PARENT : 0) +
+      (options.needsFreeSlot ? NEEDS_FREE_SLOT : 0),
   );
   if (children !== undefined) writer.u32(children);
   if (place !== undefined) encodePlace(writer, place);
@@ -74,6 +78,8 @@ export function encodeFanInOptions(writer: ByteWriter, options: FanInOptions): v
 /** Reads what `encodeFanInOptions` has written. In all of these readers, invalid fields fail the reader. */
 export function decodeFanInOptions(reader: ByteReader): FanInOptions {
   const flags = reader.u8();
+  if (flags === HAS_PLACE + NEEDS_FREE_SLOT)
+    return { place: decodePlace(reader), needsFreeSlot: true };
   const children = (flags & HAS_CHILDREN) === 0 ? undefined : reader.u32();
   const allowFailures = (flags & ALLOWS_FAILURES) !== 0 || undefined;
   const inheritsParent = (flags & INHERITS_PARENT) !== 0 || undefined;
