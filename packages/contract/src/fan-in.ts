@@ -35,6 +35,9 @@ export const FAN_IN_RECEIVE_ATTRIBUTES = {
   hasParent: "kqueuey.hasParent",
 } as const;
 
+/** The id in the result of a child that was not stored, if no earlier message with its key is known. */
+export const NO_MESSAGE_ID = "00000000-0000-0000-0000-000000000000";
+
 /** Returns whether the options include any of those of a parent, a child or an heir. */
 export function usesFanIn(job: HotJobOptions | undefined): boolean {
   if (job === undefined) return false;
@@ -104,6 +107,8 @@ function describeInvalidChild(
   if (deduplicationId !== undefined && job.children === undefined)
     return `${subject} cannot have its own deduplication key, because its parent would wait forever for a dropped duplicate: remove the key`;
   if (parent === undefined) return undefined;
+  if (isFollowUp && parent.repair === true)
+    return "a follow-up message cannot repair a place, because its result could not report a failure: send it by itself";
   if (parent.index === undefined) return "a child must have an index in its parent, starting at 0";
   const indexes = { min: 0, max: JOB_LIMITS.children.max - 1 };
   return describeOutOfRange("the index of a child", parent.index, indexes);

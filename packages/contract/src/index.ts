@@ -83,6 +83,7 @@ export {
   describeInvalidFanIn,
   FAN_IN_RECEIVE_ATTRIBUTES,
   FAN_IN_SEND_ATTRIBUTES,
+  NO_MESSAGE_ID,
   usesFanIn,
 } from "./fan-in.ts";
 export { compileFilter, type Filter } from "./filters/filter.ts";
@@ -301,6 +302,7 @@ export {
   encodePackedSendResponse,
   encodeSendRequest,
   encodeSendResponse,
+  isPlainSuccess,
   packedOf,
   summarizeSend,
 } from "./wire/send.ts";

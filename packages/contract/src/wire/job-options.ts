@@ -29,6 +29,8 @@ interface HotParentRef {
   readonly index?: number | undefined;
   /** Sends the child again if its place has failed. */
   readonly repair?: boolean | undefined;
+  /** The number of children with which the parent must have been sent. */
+  readonly children?: number | undefined;
 }
 
 /** Writes the options as field `field`. */
@@ -50,12 +52,14 @@ export function encodeJobOptions(writer: WireWriter, field: number, job: HotJobO
   writer.end(mark);
 }
 
-function encodeParentRef(writer: WireWriter, { queue, id, index, repair }: HotParentRef): void {
+function encodeParentRef(writer: WireWriter, parent: HotParentRef): void {
+  const { queue, id, index, repair, children } = parent;
   const mark = writer.begin(9, queue.length + id.length + 8);
   writer.textFieldUnlessEmpty(1, queue);
   writer.textFieldUnlessEmpty(2, id);
   if (index !== undefined) writer.uintField(3, index);
   writer.boolFieldUnlessFalse(4, repair === true);
+  if (children !== undefined) writer.uintField(5, children);
   writer.end(mark);
 }
 
@@ -104,16 +108,17 @@ export function decodeJobOptions(
 
 function decodeParentRef(reader: WireReader, earlier: HotParentRef | undefined): HotParentRef {
   const outer = reader.enter();
-  let { queue, id, index, repair } = earlier ?? NO_PARENT;
+  let { queue, id, index, repair, children } = earlier ?? NO_PARENT;
   while (reader.next()) {
     if (reader.field === 1) queue = reader.text();
     else if (reader.field === 2) id = reader.text();
     else if (reader.field === 3) index = reader.uint32();
     else if (reader.field === 4) repair = reader.bool() || undefined;
+    else if (reader.field === 5) children = reader.uint32();
     else reader.skip();
   }
   reader.leave(outer);
-  return { queue, id, index, repair };
+  return { queue, id, index, repair, children };
 }
 
 /** Returns the options without the fields that have their protobuf default, or undefined if no field remains. */

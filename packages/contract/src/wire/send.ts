@@ -57,6 +57,7 @@ export type HotSendResult =
       readonly duplicate?: true;
       readonly replaced?: true;
       readonly matched?: number | undefined;
+      readonly unrepaired?: readonly number[];
       readonly warning?: string;
     }
   | { readonly ok: false; readonly error: KQueueyError };
@@ -244,6 +245,11 @@ function summaryOf(
   };
 }
 
+/** Whether a request with `omitSuccesses` gets no result for this message. */
+export function isPlainSuccess(result: HotSendResult): boolean {
+  return result.ok && result.unrepaired === undefined;
+}
+
 /** Writes a SendResponse. `omitSuccesses` comes from the request. */
 export function encodeSendResponse(
   writer: WireWriter,
@@ -252,7 +258,7 @@ export function encodeSendResponse(
 ): void {
   for (let index = 0; index < results.length; index++) {
     const result = results[index];
-    if (result === undefined || (result.ok && omitSuccesses)) continue;
+    if (result === undefined || (omitSuccesses && isPlainSuccess(result))) continue;
     const mark = writer.begin(1, result.ok ? 48 : 200);
     writer.uintFieldUnlessZero(1, index);
     if (result.ok) {
@@ -261,6 +267,8 @@ export function encodeSendResponse(
       writer.boolFieldUnlessFalse(5, result.duplicate === true);
       writer.boolFieldUnlessFalse(6, result.replaced === true);
       if (result.matched !== undefined) writer.uintField(7, result.matched);
+      if (result.unrepaired !== undefined)
+        writer.uint32sField(8, Uint32Array.from(result.unrepaired));
     } else {
       writer.bytesField(4, encodeErrorPayload(result.error));
     }
@@ -381,6 +389,7 @@ function decodeSendResult(reader: WireReader): HotIndexedSendResult {
   let duplicate = false;
   let replaced = false;
   let matched: number | undefined;
+  let unrepaired = NO_LENGTHS;
   while (reader.next()) {
     switch (reader.field) {
       case 1:
@@ -404,6 +413,9 @@ function decodeSendResult(reader: WireReader): HotIndexedSendResult {
       case 7:
         matched = reader.uint32();
         break;
+      case 8:
+        unrepaired = reader.uint32s(unrepaired);
+        break;
       default:
         reader.skip();
     }
@@ -412,6 +424,10 @@ function decodeSendResult(reader: WireReader): HotIndexedSendResult {
   if (error !== undefined) return { ok: false, index, error };
   if (messageId === undefined || sequence === undefined) {
     throw malformed("a send result has neither an id and a sequence nor an error");
+  }
+  if (unrepaired.length > 0) {
+    const flags = { ...(duplicate && { duplicate }), ...(replaced && { replaced }) };
+    return { ok: true, index, messageId, sequence, unrepaired: [...unrepaired], ...flags };
   }
   if (matched !== undefined)
     return { ok: true, index, messageId, sequence, matched, ...(duplicate && { duplicate }) };

@@ -34,6 +34,8 @@ export interface NewMessage {
   readonly job?: JobOptions | undefined;
   /** Set by the broker when it has resolved `job.parent`. */
   readonly place?: Place;
+  /** Set by the broker for a child that is sent again, and must therefore not replace a newer message in its slot. */
+  readonly needsFreeSlot?: true;
   /** Set by the broker if the message cannot have its fan-in options. Validation then fails with this error. */
   readonly refusal?: KQueueyError;
 }
@@ -53,6 +55,8 @@ export type SendResult =
       readonly replaced?: true;
       /** For a publish, the number of subscriptions that matched the message in this attempt of the call. */
       readonly matched?: number | undefined;
+      /** For a child, the indexes of the failed places that have no holder after this send. See child-repairs.ts. */
+      readonly unrepaired?: readonly number[];
       /** Set if the message was stored but may expire before a consumer can process it. */
       readonly warning?: string;
     }

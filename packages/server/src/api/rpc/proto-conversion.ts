@@ -38,6 +38,7 @@ import {
   checkReceiptParts,
   errorToDetail,
   fromDelayFields,
+  isPlainSuccess,
   jobOptionsOf,
   KQueueyError,
   mapScalars,
@@ -164,8 +165,8 @@ export function toSendResults(
   const messages: MessageInitShape<typeof SendResultSchema>[] = [];
   for (const [index, result] of results.entries()) {
     if (!result.ok) messages.push({ index, error: errorToDetail(result.error) });
-    else if (!omitSuccesses) {
-      const { messageId, sequence, duplicate, replaced, matched } = result;
+    else if (!(omitSuccesses && isPlainSuccess(result))) {
+      const { messageId, sequence, duplicate, replaced, matched, unrepaired } = result;
       messages.push({
         index,
         messageId,
@@ -173,6 +174,7 @@ export function toSendResults(
         ...(duplicate && { duplicate }),
         ...(replaced && { replaced }),
         ...(matched !== undefined && { matched }),
+        ...(unrepaired && { unrepaired: [...unrepaired] }),
       });
     }
   }
