@@ -192,6 +192,8 @@ deliver, child                  148    eb675f1e  11             1           [130
 deliver, parent                 158    7b755219  11             1           [140]         5
 reportChildren                  32     e33b3fae  11             1           []            3
 clearReports                    32     12e13a04  11             1           []            3
+claimPlace                      34     8504eda5  12             1           []            3
+closeParents                    40     df6b2215  12             2           []            3
 completeBatch                   89     1108b68c  11             3           [69]          3
 startMove, plan                 72     6622b936  12             1           []            3
 changeMessage, destination      30     9647b0fb  12             1           []            5
@@ -282,6 +284,8 @@ limitMemory       80             done                yes
 holdGroups        52             done                yes
 reportChildren    126            done                yes
 clearReports      127            done                yes
+claimPlace        none
+closeParents      none
 completeBatch     128            settled             yes
 cancelMatching    133            scanned             yes
 changeGroups      129            done                yes

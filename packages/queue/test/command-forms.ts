@@ -13,7 +13,9 @@ import {
   DEFAULT_ATTRIBUTES,
   DELIVERY,
   encodeChangeGroups,
+  encodeClaimPlace,
   encodeClearReports,
+  encodeCloseParents,
   encodeCompleteBatch,
   encodeHoldGroups,
   encodeKeyedBatch,
@@ -449,6 +451,10 @@ export const COMMAND_FORMS: Readonly<Record<string, Uint8Array>> = {
   "deliver, parent": deliverJob({ children }),
   reportChildren: encoded((writer) => encodeReportChildren(writer, reports)),
   clearReports: encoded((writer) => encodeClearReports(writer, reports)),
+  claimPlace: encoded((writer) =>
+    encodeClaimPlace(writer, { parent: place, fingerprint: new Uint8Array(8).fill(7) }),
+  ),
+  closeParents: encoded((writer) => encodeCloseParents(writer, [place, place])),
   completeBatch: encoded((writer) => {
     const lease = { sequence: sequence(1), token: fencingToken(2) };
     const completions = [

@@ -85,6 +85,8 @@ export const STEP = {
   place: 127,
   grace: 130,
   scan: 133,
+  claim: 134,
+  close: 135,
 } as const;
 
 /** Settings that affect only speed and memory use. Tests vary them to prove that. */

@@ -121,7 +121,7 @@ export class QueueJobs {
   /** The estimated memory of the tables. */
   get bytes(): number {
     const { buckets, results, schedules, runDecisions, parents } = this;
-    const blockBytes = parents?.blocks.bytes ?? 0;
+    const blockBytes = (parents?.blocks.bytes ?? 0) + (parents?.claims.blocks.bytes ?? 0);
     return buckets.bytes + results.bytes + schedules.bytes + runDecisions.bytes + blockBytes;
   }
 
@@ -153,7 +153,7 @@ export class QueueJobs {
     yield* this.results.units();
     yield* this.schedules.units();
     yield* this.runDecisions.units();
-    if (this.parents !== undefined) yield* this.parents.blocks.units();
+    if (this.parents !== undefined) yield* this.parents.units();
   }
 
   /** Removes the checkpoint units of a deleted queue. */

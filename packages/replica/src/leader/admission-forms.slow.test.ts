@@ -176,6 +176,8 @@ deliver, child                  10       STORAGE_FULL     direct
 deliver, parent                 10       STORAGE_FULL     direct
 reportChildren                  10       admitted         direct
 clearReports                    10       admitted         direct
+claimPlace                      11       admitted         direct
+closeParents                    11       admitted         direct
 completeBatch                   10       wrong-state      direct
 startMove, plan                 11       admitted         direct
 changeMessage, destination      11       admitted         direct

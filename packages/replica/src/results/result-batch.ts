@@ -42,7 +42,7 @@ export class ResultBatch {
   #record(index: number, reply: EngineReply): void {
     if (reply.kind === "result" && this.#bytes < RESULTS_BYTES_MAX) {
       this.#found.push({ index, result: reply.result });
-      this.#bytes += reply.result?.value.length ?? 0;
+      this.#bytes += (reply.result?.value.length ?? 0) + (reply.result?.places?.states.length ?? 0);
     }
     if (this.#firstReply !== undefined) return;
     this.#firstReply = reply;

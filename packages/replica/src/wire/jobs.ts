@@ -21,6 +21,7 @@ import {
   type ChildCounts,
   decodeScheduleDefinition,
   type JobCounts,
+  type ParentPlaces,
   RESULT_STATUSES,
   type ResultView,
   type ScheduleView,
@@ -60,7 +61,17 @@ export const CHILD_COUNTS: Codec<ChildCounts> = struct<ChildCounts>({
 const HAS_OWNER = 128;
 /** Added as well if the counts of a parent and its optional address follow the other fields. */
 const HAS_CHILDREN = 64;
-const RESULT_FIELDS = struct<Omit<ResultView, "status" | "owner" | "children" | "waitingAt">>({
+/** Added as well if the places of a waiting parent come last. Only a leader at feature level 11 sends them. */
+const HAS_PLACES = 32;
+const PARENT_PLACES = struct<ParentPlaces>({
+  isClosed: bool,
+  allowFailures: bool,
+  sentTotal: u32,
+  states: copied(blob),
+});
+const RESULT_FIELDS = struct<
+  Omit<ResultView, "status" | "owner" | "children" | "waitingAt" | "places">
+>({
   sequence: u48,
   keepsResult: bool,
   value: copied(blob),
@@ -78,29 +89,32 @@ const PARENT_ADDRESS = optional(
 /** The status or the result of a message. */
 export const JOB_RESULT: Codec<ResultView> = {
   write: (writer, result) => {
-    const { status, owner, children } = result;
+    const { status, owner, children, places } = result;
     writer.u8(
       RESULT_STATUSES.indexOf(status) +
         (owner === undefined ? 0 : HAS_OWNER) +
-        (children === undefined ? 0 : HAS_CHILDREN),
+        (children === undefined ? 0 : HAS_CHILDREN) +
+        (places === undefined ? 0 : HAS_PLACES),
     );
     if (owner !== undefined) writer.text(owner);
     RESULT_FIELDS.write(writer, result);
     if (children === undefined) return;
     CHILD_COUNTS.write(writer, children);
     PARENT_ADDRESS.write(writer, result.waitingAt);
+    if (places !== undefined) PARENT_PLACES.write(writer, places);
   },
   read: (reader) => {
     const first = reader.u8();
-    const status = RESULT_STATUSES[first % HAS_CHILDREN];
-    if (status === undefined) reader.fail();
+    const status = RESULT_STATUSES[first % HAS_PLACES];
+    if (status === undefined || (first & (HAS_CHILDREN | HAS_PLACES)) === HAS_PLACES) reader.fail();
     const owner = first < HAS_OWNER ? {} : { owner: reader.text() };
     const fields = RESULT_FIELDS.read(reader);
     const result = status && fields && { status, ...fields, ...owner };
     if (result === undefined || (first & HAS_CHILDREN) === 0) return result;
     const children = CHILD_COUNTS.read(reader);
     const waitingAt = PARENT_ADDRESS.read(reader);
-    return { children, ...(waitingAt && { waitingAt }), ...result };
+    const places = (first & HAS_PLACES) === 0 ? undefined : PARENT_PLACES.read(reader);
+    return { children, ...(waitingAt && { waitingAt }), ...(places && { places }), ...result };
   },
 };
 

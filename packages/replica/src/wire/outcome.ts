@@ -3,7 +3,7 @@
  * its own format, in grant.ts.
  */
 import type { ByteReader, ByteWriter } from "@kqueuey/base";
-import { groupId, logIndex } from "@kqueuey/base";
+import { bool, groupId, list, logIndex, u16 } from "@kqueuey/base";
 import type {
   CatalogueState,
   GrantedOutcome,
@@ -15,6 +15,7 @@ import type {
   StoredMessage,
 } from "@kqueuey/queue";
 import {
+  CLAIM_RESULT,
   decodeOriginals,
   decodeReplacements,
   encodeOriginals,
@@ -41,6 +42,9 @@ const JOB = 17;
 const DELIVERED_DUPLICATES = 18;
 const KEYED = 19;
 const SCANNED = 20;
+const CLAIMED = 21;
+const CLOSED = 22;
+const CLOSED_FLAGS = list(u16, bool);
 /** A flag of a `sent` outcome: the sequence number of each message follows. */
 const HAS_SEQUENCES = 2;
 /**
@@ -128,6 +132,14 @@ export function encodeOutcome(writer: ByteWriter, outcome: Plain): void {
       SCAN_PROGRESS.write(writer, outcome);
       writer.u8(outcome.replayed ? 1 : 0);
       return;
+    case "claimed":
+      writer.u8(CLAIMED);
+      CLAIM_RESULT.write(writer, outcome.result);
+      return;
+    case "closed":
+      writer.u8(CLOSED);
+      CLOSED_FLAGS.write(writer, outcome.isClosed);
+      return;
     case "move":
       writer.u8(MOVE);
       writer.raw(outcome.taskId);
@@ -211,6 +223,14 @@ export function decodeOutcome(reader: ByteReader): Plain | undefined {
     case SCANNED: {
       const progress = SCAN_PROGRESS.read(reader);
       return progress && { kind: "scanned", ...progress, replayed: reader.u8() === 1 };
+    }
+    case CLAIMED: {
+      const result = CLAIM_RESULT.read(reader);
+      return result && { kind: "claimed", result };
+    }
+    case CLOSED: {
+      const isClosed = CLOSED_FLAGS.read(reader);
+      return isClosed && { kind: "closed", isClosed };
     }
     case MOVE: {
       const taskId = reader.raw(TASK_ID_BYTES).slice();

@@ -120,6 +120,8 @@ function responseOfOutcome(outcome: Exclude<Outcome, GrantedOutcome>): ClientRes
     }
     case "scanned":
       return { kind: "job", result: describeScan(outcome), messageIds: [], next: outcome.next };
+    case "claimed":
+    case "closed":
     case "keyed":
     case "frozen":
     case "delivered":

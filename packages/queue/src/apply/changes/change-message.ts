@@ -91,7 +91,9 @@ function reschedule(
 ): JobResult {
   const { page, position } = message;
   const dueAt = core.now + delayMs;
-  if (waitingProgress(page, position) !== undefined) {
+  const progress = waitingProgress(page, position);
+  if (progress !== undefined) {
+    if (progress.isClosed) return "parent-closed";
     if (!acceptsIncomplete) return "waits-for-children";
     releaseParent(core, message, dueAt);
     return "rescheduled";

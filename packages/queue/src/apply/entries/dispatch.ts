@@ -24,6 +24,7 @@ import { applySetLayout } from "../cluster/layout.ts";
 import { applyRecoverGroup } from "../cluster/recover-group.ts";
 import { applyClaimKey } from "../dedup/claim-key.ts";
 import { applyClearReports } from "../fan-in/children.ts";
+import { applyClaimPlace, applyCloseParents } from "../fan-in/parent-commands.ts";
 import { applyReportChildren } from "../fan-in/report-children.ts";
 import { applyComplete, applyCompleteBatch } from "../follow-ups/complete.ts";
 import { applyStoreExcerpts } from "../history/recording.ts";
@@ -107,6 +108,8 @@ const APPLY: Readonly<Record<CommandKind, Apply>> = {
   reportRoom: applyReportRoom,
   reportChildren: applyReportChildren,
   clearReports: applyClearReports,
+  claimPlace: applyClaimPlace,
+  closeParents: applyCloseParents,
   sendJobs: applySendJobs,
   sendFifoJobs: applySendJobs,
   extendJobs: applyExtendJobs,

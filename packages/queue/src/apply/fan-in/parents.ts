@@ -5,12 +5,13 @@
  */
 import { must } from "@kqueuey/base";
 import { nestedMarkOf, parentMarkOf } from "../../format/dedup/key-marks.ts";
-import type { ChildProgress, FanInOptions } from "../../format/fan-in/place.ts";
+import type { ChildProgress, FanInOptions, ParentAddress } from "../../format/fan-in/place.ts";
 import { sequence as asSequence } from "../../format/ids.ts";
 import type { Job } from "../../format/messages/job-record.ts";
 import { messageIdRange } from "../../format/messages/message-id.ts";
 import type { Core } from "../../state/core.ts";
-import type { Located } from "../../state/message-location.ts";
+import type { WaitingParents } from "../../state/fan-in/waiting-parents.ts";
+import { type Located, locate } from "../../state/message-location.ts";
 import type { QueuePage, QueueState } from "../../state/queue.ts";
 import { recordMark } from "../dedup/mark-records.ts";
 import { attachJob, startTimeToLive } from "../messages/job-index.ts";
@@ -26,9 +27,32 @@ export function waitingProgress(page: QueuePage, position: number): ChildProgres
   return progress?.isWaiting === true ? progress : undefined;
 }
 
-/** Whether a parent with this progress is due. */
-export function isComplete({ total, done, failed, allowFailures }: ChildProgress): boolean {
-  return (allowFailures ? done + failed : done) === total;
+/** A waiting parent, and the state that its queue has for such parents. */
+interface FoundParent {
+  readonly message: Located;
+  readonly progress: ChildProgress;
+  readonly parents: WaitingParents;
+}
+
+/** Returns the parent that waits at this address, if this Raft group has one. */
+export function findWaitingParent(core: Core, address: ParentAddress): FoundParent | undefined {
+  const queue = address.group === core.group ? core.queues.get(address.queueId) : undefined;
+  const message = queue && locate(queue, address.sequence);
+  const progress = message && waitingProgress(message.page, message.position);
+  if (message === undefined || progress === undefined) return undefined;
+  const parents = must(queue?.jobs?.parents, "the waiting parents of a queue");
+  return { message, progress, parents };
+}
+
+/** Whether a parent with this progress is due. A closed parent never is. */
+export function isComplete({
+  total,
+  done,
+  failed,
+  allowFailures,
+  isClosed,
+}: ChildProgress): boolean {
+  return !isClosed && (allowFailures ? done + failed : done) === total;
 }
 
 /** Gives a new, detached parent its job record. It ignores the queue's delay, so one without places is due at once. */

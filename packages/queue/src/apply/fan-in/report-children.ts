@@ -3,7 +3,6 @@
  * so the result does not depend on how often or in which order the reports arrive. One report costs a pass over its
  * block. If it changes a failed place, it also costs at most one pass over the parent's later blocks.
  */
-import { must } from "@kqueuey/base";
 import type { ChildProgress } from "../../format/fan-in/place.ts";
 import {
   BLOCK_BYTES,
@@ -16,9 +15,8 @@ import { type ChildReport, readChildReports } from "../../format/fan-in/report-c
 import { FAILED_INDEXES_MAX } from "../../format/limits.ts";
 import { type Core, STEP } from "../../state/core.ts";
 import type { WaitingParents } from "../../state/fan-in/waiting-parents.ts";
-import { locate } from "../../state/message-location.ts";
 import { type Call, finish } from "../call.ts";
-import { isComplete, releaseParent, updateProgress, waitingProgress } from "./parents.ts";
+import { findWaitingParent, isComplete, releaseParent, updateProgress } from "./parents.ts";
 
 /** The bits of the four places in a byte that say "failed", and those that say "done". */
 const FAILED_BITS = 0x55 * PLACE.failed;
@@ -45,12 +43,10 @@ export function applyReportChildren(core: Core, call: Call): void {
 
 /** Returns whether the report has changed a place. */
 function applyReport(core: Core, report: ChildReport): boolean {
-  const { group, queueId, sequence } = report.parent;
-  const queue = group === core.group ? core.queues.get(queueId) : undefined;
-  const parent = queue && locate(queue, sequence);
-  const before = parent && waitingProgress(parent.page, parent.position);
-  if (parent === undefined || before === undefined) return false;
-  const parents = must(queue?.jobs?.parents, "the waiting parents of a queue");
+  const found = findWaitingParent(core, report.parent);
+  if (found === undefined) return false;
+  const { message: parent, progress: before, parents } = found;
+  const { queueId, sequence } = report.parent;
   const known = parents.bitsOf(sequence, report.number) ?? ALL_PENDING;
   const { completed, failed, recovered } = mergeInto(report, known, before.total);
   if (completed + failed + recovered === 0) return false;

@@ -146,7 +146,7 @@ export function clearJobIndexes(core: Core, queue: QueueState): void {
   jobs.storedSequences = new ShardedMap();
   jobs.waitingFollowUps = 0;
   jobs.attemptLists = 0;
-  jobs.parents?.blocks.drop();
+  jobs.parents?.drop();
   jobs.parents = undefined;
   core.jobs.ended.push({ queueId: queue.id, sequence: 0 });
 }

@@ -98,6 +98,8 @@ export const COMMAND = {
   changeGroups: 129,
   holdGroupsInOrder: 131,
   cancelMatching: 133,
+  claimPlace: 134,
+  closeParents: 135,
 } as const;
 
 /** The name of a command. */

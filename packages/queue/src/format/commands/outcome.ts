@@ -6,6 +6,7 @@
 import type { ClusterTimeMs, DurationMs, GroupId, LogIndex } from "@kqueuey/base";
 import type { EnvelopeOrigin } from "../envelopes/shown-record.ts";
 import type { ChildCounts } from "../fan-in/child-counts.ts";
+import type { PlaceState } from "../fan-in/place-block.ts";
 import type { QueueId, Sequence } from "../ids.ts";
 
 /** Why a command was rejected. A rejected command changes nothing. */
@@ -271,6 +272,8 @@ export const JOB_RESULTS = [
   "slot-conflict",
   // `changeMessage`, if a reschedule names a waiting parent and does not accept incomplete work
   "waits-for-children",
+  // `changeMessage`, if a reschedule names a closed parent
+  "parent-closed",
 ] as const;
 /** One of `JOB_RESULTS`. */
 export type JobResult = (typeof JOB_RESULTS)[number];
@@ -313,6 +316,32 @@ interface ScannedOutcome extends ScanProgress {
   readonly replayed: boolean;
 }
 
+/** What a `claimPlace` has done. */
+export type ClaimResult =
+  /** It has added a pending place to the parent. */
+  | { readonly kind: "added"; readonly index: number }
+  /** An earlier claim had the same fingerprint. That may have been an earlier attempt of the same command. */
+  | { readonly kind: "found"; readonly index: number; readonly state: PlaceState }
+  /** The parent is closed. It refuses the repeats of earlier claims too. */
+  | { readonly kind: "closed" }
+  /** The parent has `CHILDREN_MAX` places, and no claim with this fingerprint. */
+  | { readonly kind: "full" }
+  /** The parent has been released or removed, or its queue has been deleted. */
+  | { readonly kind: "not-waiting" };
+
+/** The outcome of `claimPlace`. */
+interface ClaimedOutcome {
+  readonly kind: "claimed";
+  readonly result: ClaimResult;
+}
+
+/** The outcome of `closeParents`. */
+interface ClosedOutcome {
+  readonly kind: "closed";
+  /** For each address in order: true if a closed parent waits there now, and false if no parent waits there. */
+  readonly isClosed: readonly boolean[];
+}
+
 /** The result of any command. */
 export type Outcome =
   | RejectedOutcome
@@ -326,6 +355,8 @@ export type Outcome =
   | DeliveredOutcome
   | MoveOutcome
   | ScannedOutcome
+  | ClaimedOutcome
+  | ClosedOutcome
   | JobOutcome;
 
 /** Receives the outcomes of one entry in order. `ordinal` is the command's zero-based position in the entry. */

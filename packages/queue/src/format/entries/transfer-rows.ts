@@ -1,5 +1,6 @@
-/** The part of the command table for the commands that transfer messages and reports between Raft groups. */
+/** The part of the command table for transfers between Raft groups, and for the commands of fan-in. */
 
+import { readClaimPlace, readCloseParents } from "../fan-in/parent-commands.ts";
 import { readChildReports } from "../fan-in/report-commands.ts";
 import {
   countShipped,
@@ -36,6 +37,8 @@ export const TRANSFER_ROWS: CommandRows<
   | "reportRoom"
   | "reportChildren"
   | "clearReports"
+  | "claimPlace"
+  | "closeParents"
 > = {
   ship: {
     version: shipVersion,
@@ -74,4 +77,18 @@ export const TRANSFER_ROWS: CommandRows<
   },
   reportChildren: REPORTS_ROW,
   clearReports: REPORTS_ROW,
+  claimPlace: {
+    version: 12,
+    target: "group",
+    walk: one(readClaimPlace),
+    bodies: "none",
+    replay: "none",
+  },
+  closeParents: {
+    version: 12,
+    target: "group",
+    walk: (reader) => readCloseParents(reader).length,
+    bodies: "none",
+    replay: "none",
+  },
 };

@@ -27,7 +27,12 @@ export interface PlaceBlock {
 
 /** Returns the state of the place with this index, given the bits of the block that contains it. */
 export function placeState(bits: Uint8Array, index: number): PlaceState {
-  const pair = (bits[(index % BLOCK_PLACES) >> 2] ?? 0) >> (2 * (index % 4));
+  return stateAt(bits, index % BLOCK_PLACES);
+}
+
+/** Returns the state of the place at this offset in the bits of one or more consecutive blocks. */
+export function stateAt(bits: Uint8Array, offset: number): PlaceState {
+  const pair = (bits[offset >> 2] ?? 0) >> (2 * (offset % 4));
   if ((pair & PLACE.done) !== 0) return PLACE.done;
   return (pair & PLACE.failed) === 0 ? PLACE.pending : PLACE.failed;
 }

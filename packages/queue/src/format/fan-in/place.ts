@@ -47,6 +47,8 @@ export interface ChildProgress extends ChildCounts {
   readonly changedAt: number;
   /** False once the parent has been released. */
   readonly isWaiting: boolean;
+  /** Set for a waiting parent that refuses claims and is never released. It needs feature level 11. */
+  readonly isClosed?: true;
 }
 
 const ALLOWS_FAILURES = 1;
@@ -54,8 +56,9 @@ const HAS_CHILDREN = 2;
 const HAS_PLACE = 4;
 const INHERITS_PARENT = 8;
 const NEEDS_FREE_SLOT = 16;
-/** In a progress record, this flag accompanies `ALLOWS_FAILURES`. */
+/** In a progress record, these flags accompany `ALLOWS_FAILURES`. */
 const IS_WAITING = 2;
+const IS_CLOSED = 4;
 
 /** Whether a message has any of the options of fan-in. */
 export function usesFanIn({ children, place, inheritsParent }: FanInOptions): boolean {
@@ -122,7 +125,11 @@ export function decodePlace(reader: ByteReader): Place {
 
 /** Appends the progress of a parent. */
 export function encodeChildProgress(writer: ByteWriter, progress: ChildProgress): void {
-  writer.u8((progress.allowFailures ? ALLOWS_FAILURES : 0) + (progress.isWaiting ? IS_WAITING : 0));
+  writer.u8(
+    (progress.allowFailures ? ALLOWS_FAILURES : 0) +
+      (progress.isWaiting ? IS_WAITING : 0) +
+      (progress.isClosed ? IS_CLOSED : 0),
+  );
   writer.u48(progress.changedAt);
   encodeChildCounts(writer, progress);
 }
@@ -130,8 +137,14 @@ export function encodeChildProgress(writer: ByteWriter, progress: ChildProgress)
 /** Reads the progress of a parent. */
 export function decodeChildProgress(reader: ByteReader): ChildProgress {
   const flags = reader.u8();
-  if (flags > ALLOWS_FAILURES + IS_WAITING) reader.fail();
   const allowFailures = (flags & ALLOWS_FAILURES) !== 0;
   const isWaiting = (flags & IS_WAITING) !== 0;
-  return { allowFailures, changedAt: reader.u48(), isWaiting, ...decodeChildCounts(reader) };
+  if (flags > ALLOWS_FAILURES + (isWaiting ? IS_WAITING + IS_CLOSED : 0)) reader.fail();
+  const progress = {
+    allowFailures,
+    changedAt: reader.u48(),
+    isWaiting,
+    ...decodeChildCounts(reader),
+  };
+  return (flags & IS_CLOSED) === 0 ? progress : { isClosed: true, ...progress };
 }

@@ -1,6 +1,7 @@
 /**
  * What a queue stores for its waiting parents beyond their job records: the blocks of places that their children have
- * reported, and an index of when each parent last changed. A queue has this state only once it has had such a parent.
+ * reported, their claims, and an index of when each parent last changed. A queue has this state only once it has had
+ * such a parent.
  *
  *     received block  u48 sequence number of the parent · block
  */
@@ -12,18 +13,32 @@ import {
   BLOCK_PLACES,
   decodePlaceBlock,
   encodePlaceBlock,
+  PLACE,
   type PlaceBlock,
+  type PlaceState,
+  placeState,
 } from "../../format/fan-in/place-block.ts";
-import { type RecordChunk, RecordTable, type TableRecord } from "../units/record-table.ts";
-import type { UnitDeps } from "../units/units.ts";
+import {
+  type RecordChunk,
+  RecordTable,
+  type TableRecord,
+  tableBytes,
+} from "../units/record-table.ts";
+import type { Unit, UnitDeps } from "../units/units.ts";
+import { CLAIMS_CONTENT, PlaceClaims } from "./place-claims.ts";
 
 /** The content byte of the checkpoint units that hold received blocks. See queue-jobs.ts for the other tables. */
-export const RECEIVED_BLOCKS_CONTENT = 15;
+const RECEIVED_BLOCKS_CONTENT = 15;
+
+/** Whether the checkpoint units with this content byte belong to `WaitingParents`. */
+export function isParentContent(content: number): boolean {
+  return content === RECEIVED_BLOCKS_CONTENT || content === CLAIMS_CONTENT;
+}
 
 /** A parent with a pending place is reported as stalled once its places have not changed for this long. */
 const PARENT_STALLED_MS = 86_400_000;
 const MINUTE_MS = 60_000;
-/** The minute under which the index counts a parent without a pending place, so that it is stalled at once. */
+/** The minute under which the index counts a parent that is closed or has no pending place. It is stalled at once. */
 const LONG_AGO = Number.NEGATIVE_INFINITY;
 
 /** A block of a waiting parent. At least one bit is set, and no place has both of its bits set. */
@@ -48,15 +63,33 @@ export class ReceivedBlock implements PlaceBlock, TableRecord<string> {
   }
 }
 
-/** The waiting parents of one queue. The blocks are replicated, and the index is derived from the job records. */
+/** The waiting parents of one queue. Blocks and claims are replicated. The index is derived from the job records. */
 export class WaitingParents {
   readonly blocks: RecordTable<string, ReceivedBlock>;
+  readonly claims: PlaceClaims;
   /** The number of parents by the minute of cluster time in which they last changed. */
   readonly #byMinute = new Map<number, number>();
 
   constructor(deps: UnitDeps, queueId: number) {
     const table = { content: RECEIVED_BLOCKS_CONTENT, queueId };
     this.blocks = new RecordTable(deps, table, { bytes: 0 });
+    this.claims = new PlaceClaims(deps, queueId);
+  }
+
+  /** The estimated memory of the blocks and the claims. */
+  get bytes(): number {
+    return tableBytes(this.blocks) + this.claims.bytes;
+  }
+
+  /** Returns the total with which a waiting parent was sent. */
+  sentTotal(sequence: number, { total }: ChildProgress): number {
+    return total - this.claims.countOf(sequence);
+  }
+
+  /** Returns the state of one place of a parent. */
+  stateOf(sequence: number, index: number): PlaceState {
+    const bits = this.bitsOf(sequence, Math.floor(index / BLOCK_PLACES));
+    return bits === undefined ? PLACE.pending : placeState(bits, index);
   }
 
   /** Returns the bits of a parent's block, or undefined if all of its places are pending. */
@@ -75,9 +108,10 @@ export class WaitingParents {
     known.bits.set(block.bits);
   }
 
-  /** Removes the blocks and the index entry of a parent that no longer waits. */
+  /** Removes the blocks, the claims and the index entry of a parent that no longer waits. */
   remove(sequence: number, progress: ChildProgress): void {
     this.index(progress, -1);
+    this.claims.remove(sequence);
     for (let number = 0; number * BLOCK_PLACES < progress.total; number++) {
       const block = this.blocks.get(keyOf(sequence, number));
       if (block !== undefined) this.blocks.remove(block);
@@ -85,8 +119,9 @@ export class WaitingParents {
   }
 
   /** Adds a waiting parent to the index, or removes it. */
-  index({ total, done, failed, changedAt }: ChildProgress, sign: 1 | -1): void {
-    const minute = done + failed === total ? LONG_AGO : Math.floor(changedAt / MINUTE_MS);
+  index({ total, done, failed, changedAt, isClosed }: ChildProgress, sign: 1 | -1): void {
+    const minute =
+      isClosed || done + failed === total ? LONG_AGO : Math.floor(changedAt / MINUTE_MS);
     const count = (this.#byMinute.get(minute) ?? 0) + sign;
     if (count === 0) this.#byMinute.delete(minute);
     else this.#byMinute.set(minute, count);
@@ -100,8 +135,20 @@ export class WaitingParents {
     return stalled;
   }
 
-  /** Loads a chunk of blocks. Returns false if it is malformed. */
-  load(number: number, reader: ByteReader): boolean {
+  *units(): Iterable<Unit> {
+    yield* this.blocks.units();
+    yield* this.claims.blocks.units();
+  }
+
+  /** Removes the checkpoint units. This state must not be used afterwards. */
+  drop(): void {
+    this.blocks.drop();
+    this.claims.blocks.drop();
+  }
+
+  /** Loads a chunk of blocks or claims. Returns false if it is malformed. */
+  load(number: number, content: number, reader: ByteReader): boolean {
+    if (content === CLAIMS_CONTENT) return this.claims.load(number, reader);
     return this.blocks.load(
       number,
       reader,

@@ -6,7 +6,7 @@ import { restoreParkedGroups } from "../../apply/limits/parking.ts";
 import type { QueueId } from "../../format/ids.ts";
 import type { Core } from "../../state/core.ts";
 import { UNREPORTED_CONTENT } from "../../state/fan-in/unreported-blocks.ts";
-import { RECEIVED_BLOCKS_CONTENT, WaitingParents } from "../../state/fan-in/waiting-parents.ts";
+import { isParentContent, WaitingParents } from "../../state/fan-in/waiting-parents.ts";
 import { HISTORY_CONTENT } from "../../state/history/history-chunk.ts";
 import { jobsOf, type QueueState } from "../../state/queue.ts";
 
@@ -29,9 +29,9 @@ export function loadRecordUnit(
   if (content === HISTORY_CONTENT) return queue?.history?.load(number, reader) === true;
   if (queue === undefined) return false;
   const jobs = jobsOf(core, queue);
-  if (content !== RECEIVED_BLOCKS_CONTENT) return jobs.load(number, content, reader);
+  if (!isParentContent(content)) return jobs.load(number, content, reader);
   jobs.parents ??= new WaitingParents(core, id);
-  return jobs.parents.load(number, reader);
+  return jobs.parents.load(number, content, reader);
 }
 
 /** Sets the timers of a queue whose messages and groups have been linked. */

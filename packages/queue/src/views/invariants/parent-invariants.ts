@@ -1,4 +1,4 @@
-/** Checks that the waiting parents of a queue agree with their received blocks, and that none can be delivered. */
+/** Checks that the waiting parents of a queue agree with their blocks and claims, and that none can be delivered. */
 
 import { isComplete, NEVER_DUE, waitingProgress } from "../../apply/fan-in/parents.ts";
 import type { ChildProgress } from "../../format/fan-in/place.ts";
@@ -30,6 +30,13 @@ export function checkParents(queue: QueueState): string | undefined {
     const owner = locate(queue, sequence);
     const total = (owner && waitingProgress(owner.page, owner.position))?.total ?? 0;
     if (number * BLOCK_PLACES >= total) return "a received block has no waiting parent";
+  }
+  for (const sequence of parents.claims.parents()) {
+    const owner = locate(queue, sequence);
+    const progress = owner && waitingProgress(owner.page, owner.position);
+    if (progress === undefined) return "a claim has no waiting parent";
+    if (parents.sentTotal(sequence, progress) < 1)
+      return "a parent has more claims than added places";
   }
   return undefined;
 }

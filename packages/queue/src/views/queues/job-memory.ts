@@ -56,7 +56,7 @@ export function jobStateBytes(queue: QueueState): number {
   // A waiting group gets its bucket in a receive, which is too late to refuse it.
   const expected = attributes.jobs?.groupLimit?.rate === undefined ? 0 : (groups?.count ?? 0);
   const bucketBytes = Math.max(jobs?.buckets.size ?? 0, expected) * BUCKET_BYTES;
-  const recordBytes = tableBytes(jobs?.schedules) + tableBytes(jobs?.parents?.blocks);
+  const recordBytes = tableBytes(jobs?.schedules) + (jobs?.parents?.bytes ?? 0);
   return queue.jobRecordBytes + queue.failures.bytes + bucketBytes + recordBytes;
 }
 

@@ -6,11 +6,12 @@ import { type ChildCounts, countsOf } from "../../format/fan-in/child-counts.ts"
 import type { ParentAddress } from "../../format/fan-in/place.ts";
 import { sequence as asSequence, type QueueId } from "../../format/ids.ts";
 import type { Core } from "../../state/core.ts";
-import { locate } from "../../state/message-location.ts";
+import { type Located, locate } from "../../state/message-location.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
 import { ENDINGS } from "../../state/results/result-record.ts";
 import { findById, PARTIAL_SEARCH } from "../messages/explain-view.ts";
 import { ownSequence } from "../messages/own-sequence.ts";
+import { type ParentPlaces, viewPlaces } from "./parent-places.ts";
 
 /** The states in which a lookup can find a message. */
 export const RESULT_STATUSES: readonly ["unknown", "waiting", "running", ...typeof ENDINGS] = [
@@ -37,6 +38,8 @@ export interface ResultView {
   readonly children?: ChildCounts | undefined;
   /** The address that children must name. It is set only while a parent waits. */
   readonly waitingAt?: ParentAddress | undefined;
+  /** Set together with `waitingAt`, from feature level 11. */
+  readonly places?: ParentPlaces | undefined;
 }
 
 const UNKNOWN: ResultView = {
@@ -81,14 +84,18 @@ export function viewResult(core: Core, queueId: QueueId, id: Uint8Array): Result
     failure: found.page.failure(found.position),
     owner: job?.owner,
     ...(job?.children !== undefined && { children: countsOf(job.children) }),
-    ...(job?.children?.isWaiting === true && {
-      waitingAt: {
-        group: core.group,
-        queueId,
-        sequence: asSequence(found.page.firstSequence + found.position),
-      },
-    }),
+    ...(job?.children?.isWaiting === true && viewWaiting(core, found)),
   };
+}
+
+function viewWaiting(
+  core: Core,
+  { page, position }: Located,
+): Pick<ResultView, "waitingAt" | "places"> {
+  const sequence = asSequence(page.firstSequence + position);
+  const waitingAt = { group: core.group, queueId: page.queue.id, sequence };
+  const places = viewPlaces(core, waitingAt);
+  return places === undefined ? { waitingAt } : { waitingAt, places };
 }
 
 /**

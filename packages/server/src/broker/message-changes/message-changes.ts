@@ -348,6 +348,11 @@ function outcomeOf({ queue, change }: ChangeCall, result: JobResult): ChangeOutc
       "the message is waiting for its children: to run it without them, reschedule it and accept incomplete work";
     throw errorWithReason("children-incomplete", text);
   }
+  if (result === "parent-closed") {
+    const text =
+      "the message is a parent whose flow is being cancelled, so it never runs: cancel it with its descendants again to finish the cancellation";
+    throw new KQueueyError("INVALID_ARGUMENT", text);
+  }
   if (result !== "too-late") throw unexpectedResult(result);
   // Only the repeat of a call from before a migration can have this result.
   const text = `a delay of ${change.delayMs} ms would end after the message's retention period in queue ${queue}: reschedule it in a new call`;
