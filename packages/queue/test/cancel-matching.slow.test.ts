@@ -1,7 +1,16 @@
 /** Tests `cancelMatching`. The driver checks the invariants after every entry. */
 
+import { groupId } from "@kqueuey/base";
 import { expect, test } from "vitest";
-import { NO_SOURCE, type ScanStep, validateCommand } from "../src/index.ts";
+import {
+  NO_SOURCE,
+  type ParentAddress,
+  queueId,
+  SCAN_PARENTS_MAX,
+  type ScanStep,
+  sequence,
+  validateCommand,
+} from "../src/index.ts";
 import { FIFO_UNIT } from "../src/state/dedup/window-log.ts";
 import { UNIT_KIND } from "../src/state/units/units.ts";
 import { keyOf } from "./commands.ts";
@@ -149,4 +158,41 @@ test("cancelling a FIFO backlog whose keys have expired adds no marks to the ded
   const between = driver.deduplicationBytes;
   driver.scan({ group: "new" });
   expect([between - before, driver.deduplicationBytes - between]).toEqual([0, 30_000]);
+});
+
+function addressOf(number: number, { queue = REMOTE, group = 1 } = {}): ParentAddress {
+  return { group: groupId(group), queueId: queueId(queue), sequence: sequence(number) };
+}
+
+test("a place term selects the children of exactly its parents, and another term leaves the nested parents", () => {
+  const driver = new ScanDriver({});
+  const place = { ...addressOf(1), index: 0 };
+  const others = [addressOf(2), addressOf(1, { queue: 98 }), addressOf(1, { group: 2 })];
+  driver.send({ place }, { place, children: 0 }, { place, children: 1 }, {});
+  driver.send(...others.map((parent) => ({ place: { ...parent, index: 0 } })));
+  const term = { kind: "place", parents: [addressOf(1), addressOf(1, { queue: 97 })] } as const;
+  expect(driver.scan({ filter: [{ kind: "place", parents: [] }] })).toMatchObject({ cancelled: 0 });
+  expect(driver.scan({ filter: [term, { kind: "not-parent" }] })).toMatchObject({ cancelled: 1 });
+  expect(driver.scan({ filter: [term] })).toMatchObject({ cancelled: 2 });
+  expect(driver.take()).toEqual([4, 5, 6, 7]);
+});
+
+test("a place term spares the message that has replaced a child in its slot, and counts an heir in the outbox", () => {
+  const driver = new ScanDriver({});
+  const place = { ...addressOf(1), index: 0 };
+  driver.send({ place }, { place: { ...place, index: 1 }, slot: "s" });
+  const messages = [{ target: REMOTE, inheritsParent: true as const }];
+  driver.job({ op: "complete", queue: 1, lease: driver.leaseOne(), messages });
+  driver.send({ slot: "s" });
+  const filter = [{ kind: "place", parents: [addressOf(1)] }] as const;
+  expect(driver.scan({ filter })).toMatchObject({ cancelled: 0, moving: 1 });
+  expect(driver.take()).toHaveLength(1);
+});
+
+test("a place term with more than 1,000 parents is malformed", () => {
+  const results = [SCAN_PARENTS_MAX, SCAN_PARENTS_MAX + 1].map((length) => {
+    const parents = Array.from({ length }, (_, at) => addressOf(at + 1));
+    return validateCommand(encode({ filter: [{ kind: "place", parents }] })).ok;
+  });
+  expect(results).toEqual([true, false]);
 });
