@@ -130,6 +130,7 @@ export function fanInPairs(job: JobDetails | undefined): readonly Pair[] {
     ...childPairs(children),
     ["unchanged for", ms === undefined ? undefined : formatShortDuration(ms)],
     ["parent", hasParent && (parentId ?? "this message is a child")],
+    ["parent queue", job?.parentQueue],
     ["child index", childIndex?.toString()],
   ]);
 }

@@ -16,7 +16,7 @@ export function jobCountsOf({ $typeName, $unknown, ...counts }: CountsMessage): 
 /** Converts the job details of a message. */
 export function jobDetailsOf(message: DetailsMessage): JobDetails {
   const { slot, expiresInMs, progress, keepsResult, children, childrenUnchangedMs } = message;
-  const { parentId, childIndex = 0, cost } = message;
+  const { parentQueue, parentId, childIndex = 0, cost } = message;
   return {
     priority: priorityOf(message.priority),
     slot,
@@ -36,7 +36,9 @@ export function jobDetailsOf(message: DetailsMessage): JobDetails {
     ...(cost !== undefined && { cost }),
     ...(children && { children: childCountsOf(children) }),
     ...(childrenUnchangedMs !== undefined && { childrenUnchangedMs: Number(childrenUnchangedMs) }),
+    ...(message.isClosed && { isClosed: true }),
     ...(message.hasParent && { hasParent: true }),
+    ...(parentQueue !== undefined && { parentQueue }),
     ...(parentId !== undefined && { parentId, childIndex }),
   };
 }

@@ -320,9 +320,13 @@ export interface JobDetails {
   readonly children?: ChildCounts;
   /** While a parent waits, the milliseconds since it was sent or its counts last changed. */
   readonly childrenUnchangedMs?: number;
+  /** Present if a cancellation with `descendants` has begun, but has not removed this parent yet. It never runs. */
+  readonly isClosed?: true;
   /** Present if a parent waits for this message. */
   readonly hasParent?: true;
-  /** The message id of that parent. Absent if this message has inherited its place or is itself a parent. */
+  /** The queue of that parent. Absent if the queue has been deleted, or your access key may not inspect it. */
+  readonly parentQueue?: string;
+  /** The message id of that parent. */
   readonly parentId?: string;
   /** With `parentId`, the index of this message among its parent's children. */
   readonly childIndex?: number;

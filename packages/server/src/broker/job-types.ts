@@ -70,9 +70,13 @@ export interface JobDetails {
   readonly children?: HotChildCounts;
   /** Set while a parent waits: the time since it was sent or its counts last changed. */
   readonly childrenUnchangedMs?: number;
+  /** Set for a waiting parent that a cancellation of its flow has closed. */
+  readonly isClosed?: true;
   /** Set if the message holds a place in a parent. */
   readonly hasParent?: true;
-  /** The id of a child's parent and the child's index in it, if the child's key names them. */
+  /** The queue of that parent, unless it has been deleted or the caller may not inspect it. */
+  readonly parentQueue?: string;
+  /** The id of that parent and the index of the place. A leader of release 2.0.0 reports neither. */
   readonly parentId?: string;
   readonly childIndex?: number;
 }

@@ -122,16 +122,16 @@ test("explain, show and dlq show name the parent and the index of a child", asyn
   await run("queue", "set", "pages", "--attempts", "1");
   const [, last] = await own.queue("pages").receive({ maxMessages: 2 });
   await last?.release({ error: "unreadable" });
-  const rows = new RegExp(`parent +${id}\nchild index +2\n`);
+  const rows = new RegExp(`parent +${id}\nparent queue +q\nchild index +2\n`);
   for (const command of ["message explain", "message show", "dlq show"])
     expect((await run(...command.split(" "), "pages", last?.id ?? "")).out).toMatch(rows);
 });
 
-test("a key that a child has chosen is not shown as its parent", async () => {
+test("a nested parent names its parent, even if its key looks like that of another child", async () => {
   const { run, own, id } = await setUpParent();
   const key = "0b5d50be-f5df-84f0-97aa-bb784e8820a1:7";
   const inner = { body: "inner", key, children: 1, parent: { queue: "q", id, index: 1 } };
   const { messageId } = await own.queue("pages").send(inner);
   const { out } = await run("message", "explain", "pages", messageId);
-  expect(out).toMatch(/parent +this message is a child\n/);
+  expect(out).toMatch(new RegExp(`parent +${id}\nparent queue +q\nchild index +1\n`));
 });

@@ -40,7 +40,9 @@ export function toJobDetails(job: JobDetails): MessageInitShape<typeof JobDetail
     children: children && toChildCounts(children),
     childrenUnchangedMs:
       childrenUnchangedMs === undefined ? undefined : BigInt(Math.round(childrenUnchangedMs)),
+    isClosed: job.isClosed === true,
     hasParent: job.hasParent === true,
+    parentQueue: job.parentQueue,
     parentId: job.parentId,
     childIndex: job.childIndex,
   };

@@ -5,7 +5,7 @@
 
 import type { GroupId } from "@kqueuey/base";
 import { KQueueyError, managedQueueNameOf } from "@kqueuey/contract";
-import type { JobView, PeekOrder, Restriction } from "@kqueuey/queue";
+import type { JobView, PeekOrder, Place, Restriction } from "@kqueuey/queue";
 import { queueId as asQueueId, messageId, readBodyRecord, sequence } from "@kqueuey/queue";
 import { type InspectedMessage, METADATA_GROUP, QUEUE_STATS_SORTS } from "@kqueuey/replica";
 import { forEachInBatches } from "../batches.ts";
@@ -39,7 +39,6 @@ import type {
 } from "../inspect-api.ts";
 import type { JobDetails } from "../job-types.ts";
 import { withPending } from "../messages/child-counts.ts";
-import { parseChildKey } from "../messages/child-keys.ts";
 import { keyOf } from "../messages/fifo-messages.ts";
 import type { QueuePauses } from "../queues/queue-pauses.ts";
 import { buildExplanation, type ExplanationFacts, withHistory } from "./explanation.ts";
@@ -48,6 +47,9 @@ import { searchMessages } from "./message-search.ts";
 import { withWorkers } from "./message-workers.ts";
 import { listQueueStats, type QueueStatsDeps } from "./queue-stats.ts";
 import { type ObservedStats, type QueueSurvey, surveyQueues } from "./queue-survey.ts";
+
+/** Whether the caller may inspect the messages of a queue. */
+type MayRead = (queue: string) => boolean;
 
 const ORDERS: Readonly<Record<Exclude<PeekedState, "finished">, PeekOrder>> = {
   next: "next",
@@ -81,11 +83,11 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
     context: CallContext,
     queue: string,
     query: PeekQuery,
-    mayRead?: (queue: string) => boolean,
+    mayRead?: MayRead,
   ): Promise<PeekedPage> {
     const found = await searchMessages(
       this.#calls.host,
-      (page) => this.#peek(context, queue, page),
+      (page) => this.#peek(context, queue, page, mayRead),
       query,
       query.state === "dead_letters" ? queue : undefined,
     );
@@ -102,7 +104,12 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
     });
   }
 
-  async #peek(context: CallContext, queue: string, query: PeekQuery): Promise<PeekedPage> {
+  async #peek(
+    context: CallContext,
+    queue: string,
+    query: PeekQuery,
+    mayRead: MayRead = () => true,
+  ): Promise<PeekedPage> {
     const { state, search: _, groupId = "", selection, ...rest } = query;
     // The leader can skip the messages of other groups without reading their bodies.
     const groupKey = groupId === "" ? undefined : keyOf(groupId);
@@ -110,7 +117,7 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
     const toPage = async (order: PeekOrder, pages: readonly HolderPage[]): Promise<PeekedPage> => {
       const { found, nextAfter } = mergePeeks(pages, { order, limit: query.limit });
       return {
-        messages: await this.#toPeekedMessages(context, from, found),
+        messages: await this.#toPeekedMessages(context, from, found, mayRead),
         nextAfter,
         queue: from,
       };
@@ -142,7 +149,7 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
     context: CallContext,
     queue: string,
     id: string,
-    mayRead: (queue: string) => boolean = () => true,
+    mayRead: MayRead = () => true,
   ): Promise<Explanation> {
     const bytes = parseMessageId(id);
     return this.#calls.onQueue(context, queue, async (location) => {
@@ -194,13 +201,14 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
   async #describe(
     context: CallContext,
     { where, response, store }: OwnMessage,
-    mayRead: (queue: string) => boolean,
+    mayRead: MayRead,
   ): Promise<{ message: PeekedMessage | undefined; blocker: ExplanationFacts["blocker"] }> {
     const { message: seen, blocker: view } = response;
     const found = await this.#toPeekedMessages(
       context,
       store,
       seen ? [{ holder: where, message: seen }] : [],
+      mayRead,
     );
     const first = view ? [{ ...this.#summarize(where.group, view), sequence: view.sequence }] : [];
     const sources = found
@@ -316,11 +324,12 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
     context: CallContext,
     store: string,
     found: readonly { readonly holder: Holder; readonly message: InspectedMessage }[],
+    mayRead: MayRead,
   ): Promise<PeekedMessage[]> {
     const views = found.map(({ message }) => message.view);
     const owners = await findOwners(this.#calls, context, store, views);
     return found.map(({ holder, message }, at) =>
-      this.#toPeekedMessage(holder, message, owners[at]),
+      this.#toPeekedMessage(holder, message, owners[at], mayRead),
     );
   }
 
@@ -328,6 +337,7 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
     { group }: Holder,
     { view, record, bodyLength, restriction }: InspectedMessage,
     owner: Owner | undefined,
+    mayRead: MayRead,
   ): PeekedMessage {
     const read = record === undefined ? undefined : readBodyRecord(record);
     const publish = read?.topic?.followUp;
@@ -352,12 +362,12 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
       lastFailure: view.failure === "" ? undefined : view.failure,
       ...(restriction && { restriction: this.#describeRestriction(group, restriction) }),
       ...(view.job !== undefined && {
-        job: this.#jobDetails(group, view.job, read?.deduplicationId),
+        job: this.#jobDetails(group, view.job, mayRead),
       }),
     };
   }
 
-  #jobDetails(group: GroupId, job: JobView, key: string | undefined): JobDetails {
+  #jobDetails(group: GroupId, job: JobView, mayRead: MayRead): JobDetails {
     const { priority, slot, expiresAt, attempts, progress, keepsResult } = job;
     const { children, childrenChangedAt: changedAt } = job;
     return {
@@ -373,8 +383,20 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
         childrenUnchangedMs: Math.max(0, (this.#clusterNow(group) ?? 0) - changedAt),
       }),
       ...(job.hasPlace === true && { hasParent: true }),
-      // Only a child that is itself a parent can have a key of its own choice.
-      ...(job.hasPlace === true && children === undefined && parseChildKey(key ?? "")),
+      ...(job.place !== undefined && this.#describeParent(job.place, mayRead)),
+    };
+  }
+
+  /** A parent is never a follow-up message and never moves while it waits, so its id is derived from its address. */
+  #describeParent(
+    place: Place,
+    mayRead: MayRead,
+  ): Pick<JobDetails, "parentQueue" | "parentId" | "childIndex"> {
+    const queue = this.#calls.directory.nameOf(place.queueId);
+    return {
+      ...(queue !== undefined && mayRead(queue) && { parentQueue: queue }),
+      parentId: messageId(this.#calls.secret.get().bytes, place.queueId, place.sequence),
+      childIndex: place.index,
     };
   }
 

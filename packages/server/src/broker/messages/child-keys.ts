@@ -7,7 +7,7 @@ import { messageIdBytes } from "@kqueuey/queue";
 import type { NewMessage } from "../new-message.ts";
 
 const PREFIX = "\0";
-const VISIBLE_KEY = /^([0-9a-f-]{36}):(\d+)$/;
+const VISIBLE_KEY = /^[0-9a-f-]{36}:\d+$/;
 
 /** Gives a child its key, unless it has one of its own or does not name a place. */
 export function withChildKey(message: NewMessage): NewMessage {
@@ -27,12 +27,4 @@ export function visibleKey(key: string | undefined): string | undefined {
 /** Returns the key of the child that shows this text as its key, or undefined if no child does. */
 export function childKeyShownAs(text: string): string | undefined {
   return VISIBLE_KEY.test(text) ? PREFIX + text : undefined;
-}
-
-/** Returns the parent and the index that the visible key of a child names. */
-export function parseChildKey(
-  key: string,
-): { readonly parentId: string; readonly childIndex: number } | undefined {
-  const [, parentId, index] = VISIBLE_KEY.exec(key) ?? [];
-  return parentId === undefined ? undefined : { parentId, childIndex: Number(index) };
 }
