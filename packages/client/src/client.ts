@@ -79,6 +79,7 @@ import { FanOuts } from "./handles/fan-outs.ts";
 import { HandleCache } from "./handles/handle-cache.ts";
 import { RenewalThread } from "./leases/renewal-thread.ts";
 import { threadHostOf } from "./leases/thread-host.ts";
+import { fanOutInScope } from "./producer/joining-calls.ts";
 import { importMessages } from "./producer/message-imports.ts";
 import { Producer } from "./producer/producer.ts";
 import { senderConfig } from "./producer/sender.ts";
@@ -284,7 +285,7 @@ class PooledClient implements ClusterClient {
   }
 
   fanOut(fanOut: unknown, options: CallOptions = {}): Promise<FanOutResult> {
-    return this.#fanOuts.run(fanOut, options);
+    return fanOutInScope(fanOut, () => this.#fanOuts.run(fanOut, options));
   }
 
   async createQueue(

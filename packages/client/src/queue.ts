@@ -37,6 +37,7 @@ import { Receiver } from "./consumer/receiver.ts";
 import { WorkerReporter } from "./consumer/worker-reporter.ts";
 import { BaseQueue } from "./handles/base-queue.ts";
 import type { RenewalThread } from "./leases/renewal-thread.ts";
+import { sendBatchInScope, sendInScope } from "./producer/joining-calls.ts";
 import { Producer } from "./producer/producer.ts";
 import { Results } from "./results/results.ts";
 import type { RequestIds } from "./rpc/request-ids.ts";
@@ -205,11 +206,12 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
   }
 
   send(message: NewMessage, options?: CallOptions, list?: unknown): Promise<Sent> {
-    return this.#producer.send(message, list === undefined ? options : withoutIndex(options, list));
+    const own = list === undefined ? options : withoutIndex(options, list);
+    return sendInScope(message, () => this.#producer.send(message, own));
   }
 
   sendTyped(schema: DataSchema, message: NewMessage, options?: CallOptions): Promise<Sent> {
-    return this.#producer.sendTyped(schema, message, options);
+    return sendInScope(message, () => this.#producer.sendTyped(schema, message, options));
   }
 
   serialise(message: NewMessage): NewMessage {
@@ -220,7 +222,7 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
     messages: Iterable<NewMessage> | AsyncIterable<NewMessage | InvalidMessage>,
     options: SendBatchOptions = {},
   ): Promise<SendBatchResult> {
-    return this.#producer.sendBatch(messages, options);
+    return sendBatchInScope(messages, () => this.#producer.sendBatch(messages, options));
   }
 
   async receive(given: ReceiveOptions = {}): Promise<DeliveredMessage[]> {

@@ -26,7 +26,7 @@ export interface FanOut<
   readonly parent: { readonly queue: ParentQueue } & Uninferred<
     FanOutMessage<
       ParentQueue,
-      { readonly key: string } & Pick<FanInOptions, "allowFailures" | "parent">
+      { readonly key: string } & Pick<FanInOptions, "allowFailures" | "parent" | "joins">
     >
   >;
   /**

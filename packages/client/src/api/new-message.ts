@@ -123,6 +123,12 @@ export interface FanInOptions {
    * the acknowledged message has no parent. The message cannot have a `key` or `replace: false`.
    */
   readonly inheritsParent?: boolean | undefined;
+  /**
+   * With `children` and `key`: the running job, or its receipt handle, whose own parent must also wait for this parent.
+   * The key is then private to that outer parent. In the handler of a child, it defaults to the handler's job, and
+   * `false` sends an independent parent. Batch handlers and receive loops must name the job themselves.
+   */
+  readonly joins?: { readonly receiptHandle: string } | string | false | undefined;
 }
 
 /** The place of a child in its parent. */

@@ -1,25 +1,71 @@
 /**
- * Lets the client find out that the handler of a child sends a new parent. That message would not keep the child's own
- * parent waiting, which would then run on incomplete work.
+ * Lets the client find out that the handler of a child sends a new parent, which must then join the child's own parent.
  *
  * The storage is shared by all clients, because a handler may send with another client than its worker's. Node.js
  * tracks promises for it only after its first use, so programs without children pay nothing.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
+import { isPromiseLike } from "./promise-like.ts";
 
-/** One call of a handler. */
-interface HandlerCall {
+/** One call of a handler, or of a method that the handler has called. */
+interface Call {
   readonly hasEnded: boolean;
 }
 
-const storage = new AsyncLocalStorage<HandlerCall>();
-
-/** Calls `handler`, which processes a child, and returns its result. */
-export function runInChildScope<Result>(call: HandlerCall, handler: () => Result): Result {
-  return storage.run(call, handler);
+/** What the code of a child's handler knows about its job. */
+interface ChildScope {
+  readonly call: Call;
+  /** Undefined in a batch handler, which has several jobs. */
+  readonly job: { readonly receiptHandle: string } | undefined;
+  /** The unfinished calls for which the acknowledgement must wait. */
+  readonly awaited: Set<Promise<unknown>>;
 }
 
-/** Whether the caller belongs to the handler of a child. A timer may outlast the handler that started it. */
-export function isInChildScope(): boolean {
-  return storage.getStore()?.hasEnded === false;
+const storage = new AsyncLocalStorage<ChildScope | undefined>();
+
+/**
+ * Calls `handler`, which processes a child, and returns its result. If the handler returns while it is still sending a
+ * parent, the result waits for that call and fails with it. The acknowledgement could otherwise release the outer parent.
+ */
+export function runInChildScope(
+  { call, job }: Omit<ChildScope, "awaited">,
+  handler: () => unknown,
+): unknown {
+  const awaited = new Set<Promise<unknown>>();
+  const finish = (value: unknown): unknown =>
+    awaited.size === 0 ? value : Promise.all(awaited).then(() => finish(value));
+  return storage.run({ call, job, awaited }, () => {
+    const result = handler();
+    return isPromiseLike(result) ? Promise.resolve(result).then(finish) : finish(result);
+  });
+}
+
+/** Returns the scope if the caller belongs to the handler of a child. A timer may outlast the handler that started it. */
+export function currentChildScope(): ChildScope | undefined {
+  const scope = storage.getStore();
+  return scope?.call.hasEnded === false ? scope : undefined;
+}
+
+/**
+ * Keeps a call in the scope in which it was made, even if it converts its messages after the handler has ended. With
+ * `isAwaited`, the job is not acknowledged before the call has succeeded.
+ */
+export function keepInScope<Result>(
+  scope: ChildScope,
+  { isAwaited }: { readonly isAwaited: boolean },
+  send: () => Promise<Result>,
+): Promise<Result> {
+  const call = { hasEnded: false };
+  // The caller gets the derived promise, so that a rejection which nobody handles is still reported.
+  const sent = storage.run({ ...scope, call }, send).finally(() => {
+    call.hasEnded = true;
+    scope.awaited.delete(sent);
+  });
+  if (isAwaited) scope.awaited.add(sent);
+  return sent;
+}
+
+/** Makes a call as if its caller were not the handler of a child. */
+export function leaveScope<Result>(send: () => Result): Result {
+  return storage.run(undefined, send);
 }

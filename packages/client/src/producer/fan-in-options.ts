@@ -8,7 +8,7 @@ import {
   usesFanIn,
 } from "@kqueuey/contract";
 import type { FanInOptions, GivenOptions, ParentRef } from "../api/new-message.ts";
-import { isInChildScope } from "../async/child-scope.ts";
+import { currentChildScope } from "../async/child-scope.ts";
 import {
   checkQueueName,
   checkValues,
@@ -19,9 +19,12 @@ import {
 } from "../validation/arguments.ts";
 import { rejectUnknownOptions } from "../validation/unknown-options.ts";
 
-const IN_CHILD_HANDLER =
-  "the handler of a child cannot send a new parent, because the child's own parent would not wait for it: " +
-  "find all numbers of children in a job that is not a child, and send nested parents from there";
+const IN_BATCH_HANDLER =
+  "a batch handler that has a child must say which of its jobs sends a new parent: " +
+  "set joins to that message, so that its parent also waits for the new one, or to false";
+const INTO_NAMED_PLACE =
+  "the handler of a child cannot send a parent with the option parent, because the outer parent could run before its children: " +
+  "remove the option, and the new parent gets a place of its own";
 
 const isChildCount = integerInRange(JOB_LIMITS.children);
 
@@ -34,6 +37,11 @@ export const FAN_IN_OPTIONS: RulesOf<FanInOptions> = {
   allowFailures: oneOf(true, false),
   parent: (value) => (isRecord(value) ? undefined : "an object with queue, id and index"),
   inheritsParent: oneOf(true, false),
+  joins: (value) => {
+    const handle = isRecord(value) ? value["receiptHandle"] : value;
+    const isValid = value === false || (typeof handle === "string" && handle !== "");
+    return isValid ? undefined : "a received message, its receipt handle, or false";
+  },
 };
 const PARENT: RulesOf<ParentRef> = {
   queue: isString,
@@ -54,12 +62,13 @@ export interface Destination {
 export function hasFanInOptions(
   options: { readonly [Name in keyof FanInOptions]?: unknown },
 ): boolean {
-  const { children, allowFailures, parent, inheritsParent } = options;
+  const { children, allowFailures, parent, inheritsParent, joins } = options;
   return (
     children !== undefined ||
     allowFailures !== undefined ||
     parent !== undefined ||
-    inheritsParent !== undefined
+    inheritsParent !== undefined ||
+    joins !== undefined
   );
 }
 
@@ -70,13 +79,17 @@ export function withFanInOptions(
   delayMs: number | undefined,
   destination: Destination,
 ): HotJobOptions | undefined {
-  const { children, allowFailures, parent, inheritsParent, key } = options;
-  checkValues({ children, allowFailures, parent, inheritsParent }, FAN_IN_OPTIONS);
+  const { children, allowFailures, parent, inheritsParent, joins, key } = options;
+  checkValues({ children, allowFailures, parent, inheritsParent, joins }, FAN_IN_OPTIONS);
+  const isNewParent = typeof children === "number" && parent === undefined;
+  const scope = joins === false ? undefined : currentChildScope();
+  const joined = joins || (isNewParent ? scope?.job : undefined);
   const all = {
     children: typeof children === "number" ? children : undefined,
     allowFailures,
     parent: parent && checkParent(parent),
     inheritsParent,
+    joins: typeof joined === "object" ? joined.receiptHandle : joined,
     ...job,
   };
   if (!usesFanIn(all)) return job;
@@ -86,10 +99,10 @@ export function withFanInOptions(
       ? "a published message cannot be a parent or a child, because it has many copies: send it to a queue"
       : describeInvalidFanIn({ job: all, delayMs, deduplicationId: key }, { isFifo, isFollowUp });
   if (problem !== undefined) throw new KQueueyError("INVALID_ARGUMENT", problem);
+  if (scope === undefined || all.joins !== undefined) return all;
+  if (isNewParent) throw new KQueueyError("INVALID_ARGUMENT", IN_BATCH_HANDLER);
   // A message with `children: 0` and a place replaces a failed child, and has no children that could be left behind.
-  const isReplacement = all.children === 0 && all.parent !== undefined;
-  if (all.children !== undefined && !isReplacement && isInChildScope())
-    throw new KQueueyError("INVALID_ARGUMENT", IN_CHILD_HANDLER);
+  if ((all.children ?? 0) > 0) throw new KQueueyError("INVALID_ARGUMENT", INTO_NAMED_PLACE);
   return all;
 }
 

@@ -54,9 +54,12 @@ export function jobOptionsOf(message: JobOptions, isFifo: boolean): HotJobOption
 
 /** Returns the feature of these messages that an older node would ignore, if they use one. */
 export function newFeatureOfMessages(
-  messages: readonly { readonly job?: Pick<HotJobOptions, "cost"> | undefined }[],
+  messages: readonly { readonly job?: Pick<HotJobOptions, "cost" | "joins"> | undefined }[],
 ): NewFeature | undefined {
-  for (const { job } of messages) if (job?.cost !== undefined) return "costs";
+  for (const { job } of messages) {
+    if (job?.cost !== undefined) return "costs";
+    if (job?.joins) return "parents that join the parent of a job";
+  }
   return undefined;
 }
 
