@@ -8,6 +8,7 @@ import type {
   FollowQuery,
   GroupBacklog,
   GroupCandidate,
+  JobStanding,
   MessageView,
   PausedBacklog,
   PeekOrder,
@@ -121,6 +122,8 @@ export type InspectQuery =
       readonly kind: "fates";
       readonly queueId: QueueId;
     }
+  /** Reads the job that a receipt names. It needs feature level 11, because a leader of 2.0.0 cannot decode it. */
+  | ({ readonly kind: "jobStanding"; readonly token: number } & StoredMessage)
   | {
       /** Selects the messages that were cancelled before a call began. */
       readonly kind: "cancelled";
@@ -363,6 +366,7 @@ export type InspectResult =
       readonly overview?: GroupOverview;
     }
   | { readonly kind: "fates"; readonly fates: string }
+  | { readonly kind: "jobStanding"; readonly standing: JobStanding }
   // The queries `cancelled`, `keyed` and `slot` have this result too.
   | {
       readonly kind: "results";

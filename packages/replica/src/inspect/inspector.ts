@@ -104,11 +104,6 @@ export class Inspector {
       case "largestGroups":
         this.#largestGroups(query, respond, reply);
         return;
-      case "groupBacklogs": {
-        const groups = this.#deps.machine().messageGroups.byKeys(query.queueId, query.keys);
-        respond(groups === undefined ? { kind: "no-queue" } : { kind: "groupBacklogs", groups });
-        return;
-      }
       case "peek":
       case "peekGroup":
       case "peekSources":
@@ -157,7 +152,9 @@ export class Inspector {
         reply({ kind: "applied", index: this.#deps.machine().appliedIndex });
         return;
       case "fates":
-        respond({ kind: "fates", fates: this.#deps.machine().partitions.fates(query.queueId) });
+      case "groupBacklogs":
+      case "jobStanding":
+        respond(this.#readView(query));
         return;
       case "keyed":
         respond(this.#lookUpKey(query));
@@ -172,6 +169,18 @@ export class Inspector {
         respond(this.#readHistory(query.kind === "history" ? query.queueId : "owners"));
         return;
     }
+  }
+
+  #readView(
+    query: Extract<InspectQuery, { kind: "fates" | "groupBacklogs" | "jobStanding" }>,
+  ): InspectResult {
+    const { partitions, messageGroups, leases } = this.#deps.machine();
+    const { kind, queueId } = query;
+    if (kind === "fates") return { kind, fates: partitions.fates(queueId) };
+    if (kind === "jobStanding")
+      return { kind, standing: leases.standing(queueId, query.sequence, query.token) };
+    const groups = messageGroups.byKeys(queueId, query.keys);
+    return groups === undefined ? { kind: "no-queue" } : { kind, groups };
   }
 
   #readHistory(queue: QueueId | 0 | "owners"): InspectResult {

@@ -104,6 +104,7 @@ export const INSPECT_QUERY: Codec<InspectQuery> = union<InspectQuery>({
   cancelled: [40, { among: RESULT_IDS, callHash: REQUEST_HASH }],
   keyed: [41, { queueId: QUEUE_ID, keyHash: REQUEST_HASH }],
   slot: [42, { queueId: QUEUE_ID, slot: text, hasEnded: bool }],
+  jobStanding: [43, { queueId: QUEUE_ID, sequence: nonZero(u48, sequence), token: u48 }],
   topics: [50, { selections: list(u16, TOPIC_SELECTION, TOPIC_SELECTIONS_MAX) }],
   appliedIndex: [51, {}],
   awaitCopies: [55, { queueId: QUEUE_ID }],

@@ -11,6 +11,7 @@ import { QueueCalls } from "./calls/queue-calls.ts";
 import { deleteDeadLetters } from "./dead-letters/deletion.ts";
 import { describeDeadLetters } from "./dead-letters/description.ts";
 import { sendWithFanIn } from "./fan-in/fan-in-send.ts";
+import { JoiningSender } from "./fan-in/joining-sender.ts";
 import { Completions } from "./follow-ups/completions.ts";
 import { HealthChecks } from "./health/health-checks.ts";
 import { ClusterSearch, type ClusterSearchDeps } from "./inspect/cluster-search.ts";
@@ -119,6 +120,7 @@ function messageOperations(
   deps: EngineBrokerDeps,
 ): Pick<Broker, MessageOperation> {
   const sender = new Sender(calls, deps);
+  const joiningSender = new JoiningSender(calls, sender);
   const receiver = new Receiver(calls, deps);
   const receipts = new ReceiptActions(calls);
   const publisher = new Publisher(calls, nodeTopicSource(new TopicCatalogue(calls)), deps);
@@ -126,7 +128,7 @@ function messageOperations(
     publish: (...args) => publisher.publish(...args),
     send: (context, queue, messages) =>
       messages.some(({ job }) => usesFanIn(job))
-        ? sendWithFanIn({ calls, sender }, context, queue, messages)
+        ? sendWithFanIn({ calls, sender: joiningSender }, context, queue, messages)
         : sender.send(context, queue, messages),
     sendPacked: (context, queue, bodies) => sender.sendPacked(context, queue, bodies),
     receive: (context, queue, options) => receiver.receive(context, queue, options),

@@ -2,6 +2,7 @@
 import { checkLease, isRevivable } from "../../apply/leases/settle.ts";
 import { isWorkerLease } from "../../apply/leases/worker-leases.ts";
 import { SETTLED } from "../../format/commands/outcome.ts";
+import type { Place } from "../../format/fan-in/place.ts";
 import { type QueueId, queueId, sequence as toSequence } from "../../format/ids.ts";
 import { messageId } from "../../format/messages/message-id.ts";
 import type { Core } from "../../state/core.ts";
@@ -24,6 +25,11 @@ export interface CurrentLease {
   /** Whether the message has been cancelled or purged, and will be removed when this lease ends. */
   readonly isCancelled: boolean;
 }
+
+/** What has become of the delivery that a receipt names. A job whose lease has expired is running until the next one. */
+export type JobStanding =
+  | { readonly state: "running"; readonly place?: Place }
+  | { readonly state: "ended" | "cancelled" | "redelivered" };
 
 /** The leases of a Raft group. */
 export class LeaseView {
@@ -61,6 +67,19 @@ export class LeaseView {
     if (page === undefined) return false;
     const position = sequence - page.firstSequence;
     return checkLease(page, position, token) === SETTLED.ok && isRevivable(page, position);
+  }
+
+  /** Returns whether the delivery with this fencing token may still work on its message, and if so its place. */
+  standing(id: QueueId, sequence: number, token: number): JobStanding {
+    const page = this.#core.queues.get(id)?.find(sequence);
+    if (page === undefined) return { state: "ended" };
+    const position = sequence - page.firstSequence;
+    const lease = checkLease(page, position, token);
+    const { endsAs, place } = page.jobs?.options(position) ?? {};
+    if (lease === SETTLED.gone || endsAs === "done") return { state: "ended" };
+    if (endsAs === "cancelled") return { state: "cancelled" };
+    if (lease !== SETTLED.ok) return { state: "redelivered" };
+    return { state: "running", ...(place && { place }) };
   }
 
   /** Returns a bounded number of the leases of a queue's oldest messages, ordered by fencing token. */

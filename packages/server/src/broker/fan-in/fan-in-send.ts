@@ -17,7 +17,7 @@ const OTHER_PLACE = "was not sent as this child";
 
 /** Resolves the parents of the children, stores the messages, and refuses each parent that conflicts with its key. */
 export async function sendWithFanIn(
-  { calls, sender }: { readonly calls: QueueCalls; readonly sender: Sender },
+  { calls, sender }: { readonly calls: QueueCalls; readonly sender: Pick<Sender, "send"> },
   context: CallContext,
   queue: string,
   given: readonly NewMessage[],

@@ -19,6 +19,11 @@ export function withChildKey(message: NewMessage): NewMessage {
   return { ...message, deduplicationId: `${PREFIX}${uuidText(id, 0)}:${parent.index}` };
 }
 
+/** Returns a key that is shown as this text, and that no user can choose. */
+export function privateKey(text: string): string {
+  return PREFIX + text;
+}
+
 /** Returns a key in the form that the body record stores and that users see. */
 export function visibleKey(key: string | undefined): string | undefined {
   return key?.startsWith(PREFIX) === true ? key.slice(PREFIX.length) : key;
