@@ -16,6 +16,7 @@ import { isCollision, METADATA_GROUP } from "@kqueuey/replica";
 import { nodeCrc32 } from "../../host/crc32.ts";
 import type { Host } from "../../host/host-port.ts";
 import type { CallContext, NewMessage, PackedBodies, ReceiveOptions } from "../broker.ts";
+import { withoutKeySuffix } from "../messages/child-keys.ts";
 import { digestOf } from "../messages/digests.ts";
 import { hasJobOptions, storedOptionsOf } from "../messages/job-options.ts";
 import { contentOfMetadata } from "../messages/metadata-content.ts";
@@ -115,7 +116,9 @@ export function contentOfMessages(messages: readonly NewMessage[], crc: Crc32): 
   const others = messages.map((message) => {
     const { delayMs, groupId, deduplicationId, attributes } = message;
     const named = attributes.map(({ name, type, value }) => [name, type, crc(value)]);
-    const fields = [delayMs, groupId, deduplicationId, ...named];
+    // The key of a joining parent and the suffix of a child's key may change between attempts.
+    const key = message.job?.joins ? undefined : withoutKeySuffix(deduplicationId);
+    const fields = [delayMs, groupId, key, ...named];
     return hasJobOptions(message) ? [storedOptionsOf(message), ...fields] : fields;
   });
   const isPlain = others.every((each) => each.every((part) => part === undefined));

@@ -3,20 +3,19 @@
  * Each parent is looked up once, at the leader of its Raft group. The parent may end before the child is stored, which
  * is harmless because no other message ever gets its address.
  */
+import { toHex } from "@kqueuey/base";
 import { describeInvalidFanIn, isFifoQueueName, KQueueyError, usesFanIn } from "@kqueuey/contract";
-import { messageIdBytes, type ParentAddress } from "@kqueuey/queue";
+import { messageIdBytes } from "@kqueuey/queue";
 import type { CallContext } from "../call-context.ts";
-import { ignoreNotFound } from "../calls/engine-call.ts";
+import { ignoreNotFound, levelTooLow } from "../calls/engine-call.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
-import { withChildKey } from "../messages/child-keys.ts";
+import type { JobOptions } from "../job-types.ts";
+import { withChildKey, withKeySuffix } from "../messages/child-keys.ts";
 import type { NewMessage } from "../new-message.ts";
 import { readResultView } from "../results/results.ts";
+import { type WaitingParent, waitingParentOf } from "./waiting-parent.ts";
 
-/** A parent that accepts children. */
-interface WaitingParent {
-  readonly address: ParentAddress;
-  readonly total: number;
-}
+type ParentRef = NonNullable<JobOptions["parent"]>;
 
 /** The lookups that the messages of one call share. */
 export class ParentLookups {
@@ -24,10 +23,30 @@ export class ParentLookups {
   readonly #context: CallContext;
   /** By the parent's queue and id. An error is the reason why the parent accepts no children. */
   readonly #parents = new Map<string, Promise<WaitingParent | KQueueyError>>();
+  /** The waiting parents among them. */
+  readonly #found = new Map<string, WaitingParent>();
+  #mayRepeat = false;
+  #callSuffix: string | undefined;
 
   constructor(calls: QueueCalls, context: CallContext) {
     this.#calls = calls;
     this.#context = context;
+  }
+
+  /** Whether a prepared message is a repair, or names a parent of which some place is no longer pending. */
+  get mayRepeat(): boolean {
+    return this.#mayRepeat;
+  }
+
+  /** A suffix for keys that only the attempts of this call share. */
+  get callSuffix(): string {
+    this.#callSuffix ??= `call ${this.#context.requestId ?? toHex(this.#calls.host.randomBytes(16))}`;
+    return this.#callSuffix;
+  }
+
+  /** Returns the parent that a prepared message names, if it was waiting. */
+  waitingParent(ref: ParentRef): WaitingParent | undefined {
+    return this.#found.get(nameOf(ref));
   }
 
   /**
@@ -40,22 +59,27 @@ export class ParentLookups {
     if (problem !== undefined) return { refusal: invalid(problem), ...given };
     if (given.job?.parent === undefined) return given;
     const message = withChildKey(given);
-    const { queue: parentQueue, id, index = 0 } = given.job.parent;
-    const parent = await this.#find(parentQueue, id);
-    if (parent instanceof KQueueyError) return { refusal: parent, ...message };
-    if (index < parent.total) return { place: { index, ...parent.address }, ...message };
-    const text = `the child has the index ${index}, but its parent has ${parent.total} children, whose indexes start at 0`;
-    return { refusal: invalid(text), ...message };
+    const ref = given.job.parent;
+    const { index = 0, repair = false } = ref;
+    const parent = await this.#find(ref);
+    // A refused message whose key is known would be reported as a duplicate, which suits only a plain repeat.
+    if (parent instanceof KQueueyError)
+      return { refusal: parent, ...(repair ? withKeySuffix(message, this.callSuffix) : message) };
+    const refusal = whyRefused(parent, ref);
+    if (refusal !== undefined) return { refusal, ...withKeySuffix(message, this.callSuffix) };
+    this.#mayRepeat ||= repair || parent.counts.done + parent.counts.failed > 0;
+    return { place: { index, ...parent.address }, ...message };
   }
 
-  #find(queue: string, id: string): Promise<WaitingParent | KQueueyError> {
-    const name = `${queue} ${id}`;
-    const parent = this.#parents.get(name) ?? this.#lookUp(queue, id);
+  #find(ref: ParentRef): Promise<WaitingParent | KQueueyError> {
+    const name = nameOf(ref);
+    const parent = this.#parents.get(name) ?? this.#lookUp(ref);
     this.#parents.set(name, parent);
     return parent;
   }
 
-  async #lookUp(queue: string, id: string): Promise<WaitingParent | KQueueyError> {
+  async #lookUp(ref: ParentRef): Promise<WaitingParent | KQueueyError> {
+    const { queue, id } = ref;
     const calls = this.#calls;
     const context = this.#context;
     const bytes = messageIdBytes(id);
@@ -63,9 +87,13 @@ export class ParentLookups {
       return invalid("the id of a parent must be the message id that its send has returned");
     const found = calls.onQueue(context, queue, async (location) => {
       const call = { context, queue, location };
-      const { status, children, waitingAt } = await readResultView(calls, call, bytes);
-      if (waitingAt !== undefined && children !== undefined)
-        return { address: waitingAt, total: children.total };
+      const view = await readResultView(calls, call, bytes);
+      const parent = waitingParentOf(view);
+      if (parent !== undefined) {
+        this.#found.set(nameOf(ref), parent);
+        return parent;
+      }
+      const { status, children } = view;
       if (children !== undefined) return notWaiting(`message ${id} has been released or has ended`);
       if (status === "waiting" || status === "running")
         return invalid(`message ${id} is not a parent: send it with a number of children`);
@@ -76,6 +104,29 @@ export class ParentLookups {
     // A caller would attribute QUEUE_NOT_FOUND to the queue of the child.
     return (await found.catch(ignoreNotFound)) ?? notWaiting(`queue ${queue} does not exist`);
   }
+}
+
+function nameOf({ queue, id }: ParentRef): string {
+  return `${queue} ${id}`;
+}
+
+/** Returns why a waiting parent does not accept a child, or undefined if it does. */
+function whyRefused(
+  { isClosed, sentTotal, places }: WaitingParent,
+  { id, index = 0, repair, children = sentTotal }: ParentRef,
+): KQueueyError | undefined {
+  // `fanOut` would take PARENT_NOT_WAITING as success, although this parent will never run.
+  if (isClosed) {
+    const text = `the parent ${id} is being cancelled with its descendants: finish that cancellation, and then send the parent again`;
+    return new KQueueyError("UNSAFE", text);
+  }
+  if (repair === true && places === undefined) return levelTooLow("the repair of a child");
+  if (children !== sentTotal)
+    return invalid(`the parent was sent with ${sentTotal} children instead of ${children}`);
+  if (index < sentTotal) return undefined;
+  return invalid(
+    `the child has the index ${index}, but its parent has ${sentTotal} children, whose indexes start at 0`,
+  );
 }
 
 function invalid(text: string): KQueueyError {

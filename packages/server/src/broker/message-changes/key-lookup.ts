@@ -18,7 +18,7 @@ import {
 } from "../calls/message-finder.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
 import { deduplicationRequestId } from "../calls/request-ids.ts";
-import { childKeyShownAs } from "../messages/child-keys.ts";
+import { childKeysShownAs } from "../messages/child-keys.ts";
 
 /** The number of messages after which a search gives up. */
 const SEARCHED_MAX = 10_000;
@@ -49,11 +49,10 @@ export async function findIdOfKey(
         unindexed: ALL_MESSAGES,
       }))
     : await lookUp(calls, call, key);
-  const childKey = isFifoQueueName(call.queue) ? undefined : childKeyShownAs(key);
-  const found =
-    (await chooseRemembered(calls, call, lookups)) ??
-    (childKey === undefined ? undefined : await findRemembered(calls, call, childKey)) ??
-    (await search(calls, call, key, lookups));
+  let found = await chooseRemembered(calls, call, lookups);
+  for (const childKey of isFifoQueueName(call.queue) ? [] : childKeysShownAs(key))
+    found ??= await findRemembered(calls, call, childKey);
+  found ??= await search(calls, call, key, lookups);
   return found && idOf(calls, found);
 }
 

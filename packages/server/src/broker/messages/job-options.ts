@@ -82,7 +82,14 @@ export function storedOptionsOf(
  */
 export function withJobOptions(record: JobMessage, message: NewMessage): JobMessage {
   const job = Object.assign(record, storedOptionsOf(message));
-  return message.place === undefined ? job : Object.assign(job, { place: message.place });
+  const { place, needsFreeSlot } = message;
+  return place === undefined ? job : Object.assign(job, { place, needsFreeSlot });
+}
+
+/** Keeps a child that was sent before from replacing a newer message in its slot. It needs feature level 11. */
+export function asSentAgain<Message extends NewMessage>(message: Message): Message {
+  const isChildInSlot = message.place !== undefined && hasSlot(message);
+  return isChildInSlot ? { ...message, needsFreeSlot: true } : message;
 }
 
 function priorityOf({ priority }: JobOptions): Priority {

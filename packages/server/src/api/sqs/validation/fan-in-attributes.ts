@@ -30,11 +30,12 @@ function parseBoolean(text: string, name: string): boolean {
 }
 
 function parseParent(text: string, name: string): JobOptions["parent"] {
-  const [source = "", id = "", index = "", more] = text.split(" ", 4);
+  const [source = "", id = "", index = "", mode, more] = text.split(" ", 5);
   const queue = queueNameIn(source);
-  if (queue !== undefined && /^\d{1,10}$/.test(index) && more === undefined)
-    return { queue, id, index: Number(index) };
+  const repair = mode === "repair" || undefined;
+  if (queue !== undefined && /^\d{1,10}$/.test(index) && (repair ? more : mode) === undefined)
+    return { queue, id, index: Number(index), repair };
   const reason =
-    "It must be the name or URL of the parent's queue, the parent's message id and the child's index, separated by spaces.";
+    "It must be the name or URL of the parent's queue, the parent's message id and the child's index, separated by spaces. The word repair may follow.";
   throw invalidParameter(name, text, reason);
 }
