@@ -18,6 +18,7 @@ const REASONS: Readonly<Record<ErrorReason, string>> = {
     "A FIFO queue with partitions needs the deduplication scope `messageGroup`.",
   "group-stopped": "A stopped Raft group prevents the backup.",
   "partition-unavailable": "One partition of the queue is unavailable. The others may still work.",
+  "place-unrepaired": "A repair could not send a failed child again.",
   "removal-pending": "The removal of a node continues in the background.",
   "transfer-failed": "The chosen node did not become leader. The client does not retry.",
   "slot-occupied": "A redrive or a schedule's manual run collides with the job in its slot.",

@@ -64,7 +64,13 @@ export type {
   ImportResult,
   SendOrder,
 } from "./api/export-types.ts";
-export type { FanOut, FanOutMessage, FanOutResult, FanOutTarget } from "./api/fan-out-types.ts";
+export type {
+  FanOut,
+  FanOutMessage,
+  FanOutRepair,
+  FanOutResult,
+  FanOutTarget,
+} from "./api/fan-out-types.ts";
 export type { Filter, FilterCondition } from "./api/filter-types.ts";
 export type { FindOptions, FoundMessage, FoundPage, SearchGap } from "./api/find-types.ts";
 export type { GroupList, ListedGroup, ListGroupsOptions } from "./api/group-list-types.ts";

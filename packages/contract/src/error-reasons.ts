@@ -16,6 +16,7 @@ export type ErrorReason =
   | "deduplication-scope"
   | "group-stopped"
   | "partition-unavailable"
+  | "place-unrepaired"
   | "removal-pending"
   | "transfer-failed"
   | "slot-occupied";
@@ -32,6 +33,7 @@ const REASONS: Readonly<Record<ErrorReason, { readonly code: ErrorCode; readonly
     "deduplication-scope": { code: "INVALID_ATTRIBUTE", text: /deduplicates .*messageGroup/ },
     "group-stopped": { code: "UNAVAILABLE", text: /: group \d+ has stopped after / },
     "partition-unavailable": { code: "UNAVAILABLE", text: /^partition / },
+    "place-unrepaired": { code: "UNSAFE", text: / was not repaired| still has failed places/ },
     "removal-pending": { code: "UNAVAILABLE", text: /^node \d+ is being removed/ },
     "transfer-failed": { code: "UNAVAILABLE", text: /^node \d+ did not (become leader|take over)/ },
     "slot-occupied": { code: "INVALID_ARGUMENT", text: /^the slot of the message is occupied / },

@@ -16,7 +16,7 @@ import type {
   PurgedDeadLetters,
 } from "./dead-letter-types.ts";
 import type { ExportedPage, ExportOptions, ImportedMessage, ImportResult } from "./export-types.ts";
-import type { FanOut, FanOutResult, FanOutTarget } from "./fan-out-types.ts";
+import type { FanOut, FanOutRepair, FanOutResult, FanOutTarget } from "./fan-out-types.ts";
 import type { FindOptions, FoundPage } from "./find-types.ts";
 import type { GroupList, ListGroupsOptions } from "./group-list-types.ts";
 import type {
@@ -152,11 +152,14 @@ export interface ClusterClient extends AsyncDisposable {
    * id when all are stored. Every message is validated, and every queue looked up, before the first is sent.
    *
    * After an error or a crash, repeat the call with the same key and the same children within 24 hours. It stores only
-   * what is missing, and succeeds if the parent has already run. It rejects if the number of children or
-   * `allowFailures` differs, and in the handler of a job that is itself a child. `timeoutMs` applies to each request.
+   * what is missing, sends each failed child again once, and succeeds if the parent has already run. It rejects if the
+   * number of children or `allowFailures` differs. `timeoutMs` applies to each request.
+   *
+   * With `parent: { queue, id }`, the call repairs a waiting parent at any time. It sends every failed child again, and
+   * rejects if a place stays failed.
    */
   fanOut<ParentQueue extends FanOutTarget, ChildQueues extends readonly FanOutTarget[] | []>(
-    fanOut: FanOut<ParentQueue, ChildQueues>,
+    fanOut: FanOut<ParentQueue, ChildQueues> | FanOutRepair<ChildQueues>,
     options?: CallOptions,
   ): Promise<FanOutResult>;
   /**

@@ -40,10 +40,25 @@ export interface FanOut<
   };
 }
 
+/** The argument with which {@link ClusterClient.fanOut} repairs a waiting parent. */
+export interface FanOutRepair<
+  ChildQueues extends readonly FanOutTarget[] = readonly FanOutTarget[],
+> {
+  /** The queue and the message id of the parent. */
+  readonly parent: { readonly queue: FanOutTarget; readonly id: string };
+  /** All children with which the parent was sent, in the same order. */
+  readonly children: FanOut<FanOutTarget, ChildQueues>["children"];
+}
+
 /** The result of {@link ClusterClient.fanOut}. */
 export interface FanOutResult {
-  /** The id of the parent. */
+  /** The id of the parent. It is the nil UUID if the parent was not stored, because its own parent no longer waits. */
   readonly messageId: string;
   /** Present and `true` if an earlier call had stored the parent, as it always has for a nested parent. */
   readonly duplicate?: boolean;
+  /**
+   * The indexes of the places that have failed, and for which this repeat could not send a child, in ascending order.
+   * Absent if there are none. Redrive those children, or repair the parent by its id.
+   */
+  readonly unrepaired?: readonly number[];
 }

@@ -139,6 +139,13 @@ export interface ParentRef {
   readonly id: string;
   /** The number of the child, from 0 to the parent's `children` minus 1. */
   readonly index: number;
+  /**
+   * Sends a failed child again, however often that has been done before. The send fails with `UNSAFE` if the child
+   * cannot be stored. Default: `false`, which sends a failed child again only once.
+   */
+  readonly repair?: boolean | undefined;
+  /** Refuses the child unless its parent was sent with this number of children. */
+  readonly children?: number | undefined;
 }
 
 /** The progress of a parent's children. `done`, `failed` and `pending` add up to `total`. */

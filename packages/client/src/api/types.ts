@@ -19,13 +19,18 @@ export interface Sent {
   /**
    * Present and `true` if this message was dropped, because another one had the same deduplication key or, with
    * `replace: false`, the same slot. The id and sequence are then those of the other message. The client's own retries
-   * do not count as duplicates.
+   * do not count as duplicates. A child whose place needs no message may have the nil UUID and the sequence 0.
    */
   readonly duplicate?: boolean;
   /** Present and `true` if this message replaced the waiting message of its `slot`. */
   readonly replaced?: boolean;
   /** For a publish, the number of matching subscriptions. A duplicate makes no copies, and may lack this number. */
   readonly matched?: number;
+  /**
+   * For a child, the indexes of the failed places for which no message is waiting or running: its own, and for the last
+   * child also those that handlers have added to its parent. Absent if there are none.
+   */
+  readonly unrepaired?: readonly number[];
 }
 
 /** A message of a batch that was not stored. */
@@ -64,6 +69,8 @@ export interface SendBatchResult {
   readonly replaced?: number;
   /** The number of published messages that match no subscription. Absent if there are none. */
   readonly unmatched?: number;
+  /** The places that the children among the messages report as {@link Sent.unrepaired}. Absent if there are none. */
+  readonly unrepaired?: readonly number[];
   /** The messages that were not stored. Always empty unless the call had `failures: "return"`. */
   readonly failures: readonly SendFailure[];
   /** With `ids: true`, one entry per message in input order. The entry of a failed message is `undefined`. */

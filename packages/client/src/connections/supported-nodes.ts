@@ -15,6 +15,7 @@ const FEATURE_VERSIONS = {
   "selections of dead letters": 25,
   costs: 25,
   "parents that join the parent of a job": 25,
+  "repairs of children": 25,
   "cancellations of message groups": 25,
   "changes of single message groups": 25,
 } as const;

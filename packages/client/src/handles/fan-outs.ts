@@ -1,5 +1,5 @@
 /**
- * Implements `fanOut`, which sends a parent and then its children.
+ * Implements `fanOut`, which sends a parent and then its children, or repairs a waiting parent.
  *
  * A parent has no deadline, so a child that the cluster refuses would leave it waiting forever. Every message is
  * therefore validated before the parent is sent. The children are serialised a second time when they are sent, so that
@@ -8,10 +8,13 @@
 import {
   CLIENT_CAPS,
   describeInvalidAttributes,
+  errorWithReason,
+  hasReason,
   isFifoQueueName,
   isRecord,
   JOB_LIMITS,
   KQueueyError,
+  NO_MESSAGE_ID,
   RELAXED_LIMITS,
 } from "@kqueuey/contract";
 import type { Admin } from "../admin/admin.ts";
@@ -20,6 +23,7 @@ import type { FanOutResult } from "../api/fan-out-types.ts";
 import type { NewMessage, ParentRef } from "../api/new-message.ts";
 import type { QueueHandle } from "../api/queue-handle-types.ts";
 import type { Timers } from "../api/transport.ts";
+import type { SendBatchOptions, SendBatchResult } from "../api/types.ts";
 import { allSettledOrThrow } from "../async/all-settled.ts";
 import { toOutgoingMessage } from "../producer/outgoing-message.ts";
 import {
@@ -36,6 +40,9 @@ import { BaseQueue } from "./base-queue.ts";
 const QUEUES_AT_ONCE = 8;
 /** How long a queue that has been described is assumed to exist, and to keep its maximum message size. */
 const DESCRIPTION_AGE_MS_MAX = 5_000;
+
+/** The number of unrepaired places that an error message names. */
+const INDEXES_SHOWN_MAX = 10;
 
 /** The collaborators of `FanOuts`. */
 export interface FanOutsDeps {
@@ -66,23 +73,69 @@ export class FanOuts {
   async run(fanOut: unknown, given: CallOptions): Promise<FanOutResult> {
     const options = checkOptions("fanOut", given, CALL_RULES);
     const { parent, children } = checkFanOut(fanOut);
+    const id = repairedIdOf(parent);
+    return id === undefined
+      ? this.#send(parent, children, options)
+      : this.#repair({ queue: queueNameOf(parent), id }, children, options);
+  }
+
+  async #send(
+    parent: Addressed,
+    children: readonly unknown[],
+    options: CallOptions,
+  ): Promise<FanOutResult> {
     const queue = queueNameOf(parent);
     const message = await serialise(parent, { children: children.length });
     this.#validate(queue, message);
     const shares = await this.#validateChildren(children, queue);
     await forEachShare(shares, (share) => this.#checkQueue(share, options));
     // The cluster refuses a repeated parent that differs from the original.
-    const { messageId, duplicate } = await this.#deps.queue(queue).send(message, options);
-    const stored = { queue, id: messageId };
-    try {
-      await forEachShare(shares, (share) =>
-        this.#deps.queue(share.queue).sendBatch(messagesOf(share, stored), options),
-      );
-    } catch (thrown) {
-      const error = KQueueyError.from(thrown);
-      if (error.code !== "PARENT_NOT_WAITING") throw incompleteError(error, messageId);
-    }
-    return duplicate === true ? { messageId, duplicate } : { messageId };
+    const sending = this.#deps.queue(queue).send(message, options);
+    const sent = await (parent.parent ? sending.catch(ignoreEndedParent) : sending);
+    if (sent === undefined) return { messageId: NO_MESSAGE_ID };
+    const { messageId, duplicate } = sent;
+    const result = duplicate === true ? { messageId, duplicate } : { messageId };
+    const batches = await this.#sendChildren(shares, { queue, id: messageId }, options)
+      .catch(ignoreEndedParent)
+      .catch((thrown: unknown) => {
+        throw incompleteError(KQueueyError.from(thrown), messageId);
+      });
+    const unrepaired = ascending((batches ?? []).flatMap((batch) => batch.unrepaired ?? []));
+    return unrepaired.length === 0 ? result : { ...result, unrepaired };
+  }
+
+  async #repair(
+    parent: Pick<ParentRef, "queue" | "id">,
+    children: readonly unknown[],
+    options: CallOptions,
+  ): Promise<FanOutResult> {
+    if (children.length === 0)
+      throw invalidValue("children", children, "all children with which the parent was sent");
+    const shares = await this.#validateChildren(children, parent.queue);
+    await forEachShare(shares, (share) => this.#checkQueue(share, options));
+    const ref = { ...parent, repair: true, children: children.length };
+    const batches = await this.#sendChildren(shares, ref, { ...options, failures: "return" });
+    checkRepair(parent.id, batches);
+    return { messageId: parent.id, duplicate: true };
+  }
+
+  /** Returns the result of each queue's batch, whose failures have the indexes of the children. */
+  async #sendChildren(
+    shares: readonly QueueShare[],
+    parent: Omit<ParentRef, "index">,
+    options: SendBatchOptions,
+  ): Promise<SendBatchResult[]> {
+    const batches: SendBatchResult[] = [];
+    await forEachShare(shares, async (share) => {
+      const queue = this.#deps.queue(share.queue);
+      const batch = await queue.sendBatch(messagesOf(share, parent), options);
+      const failures = batch.failures.map(({ index, error }) => ({
+        index: share.children[index]?.index ?? index,
+        error,
+      }));
+      batches.push({ ...batch, failures });
+    });
+    return batches;
   }
 
   /** Returns the size of a message. Throws if the client or the cluster would refuse it. */
@@ -143,18 +196,25 @@ function checkFanOut(fanOut: unknown): {
   rejectUnknownOptions("fanOut", fanOut, { parent: checkedLater, children: checkedLater });
   const { parent, children } = fanOut;
   checkIsAddressed("the parent", parent, "children");
-  if (typeof parent.key !== "string")
-    throw invalidValue(
-      "the parent's key",
-      parent.key,
-      "a string, so that the call can be repeated",
-    );
   if (!Array.isArray(children)) throw invalidValue("children", children, "an array of messages");
   const { max } = JOB_LIMITS.children;
   if (children.length > max)
     throw invalidValue("the number of children", children.length, `at most ${max}`);
   // The copy keeps the number of children fixed during the call.
   return { parent, children: [...children] };
+}
+
+/** Returns the id of the parent if the call is a repair. Throws if the parent has neither a key nor only an id. */
+function repairedIdOf(parent: Addressed): string | undefined {
+  if (typeof parent.key === "string") return undefined;
+  if (!("id" in parent) || typeof parent.id !== "string")
+    throw invalidValue(
+      "the parent's key",
+      parent.key,
+      "a string, so that the call can be repeated",
+    );
+  rejectUnknownOptions("the parent of a repair", parent, { queue: checkedLater, id: checkedLater });
+  return parent.id;
 }
 
 /** `reserved` is the option that `fanOut` sets on this message. */
@@ -202,9 +262,9 @@ function addNestedKey(keys: Set<string>, queue: string, key: unknown): void {
 
 async function* messagesOf(
   { children }: QueueShare,
-  { queue, id }: Omit<ParentRef, "index">,
+  parent: Omit<ParentRef, "index">,
 ): AsyncGenerator<NewMessage> {
-  for (const { index, child } of children) yield serialise(child, { parent: { queue, id, index } });
+  for (const { index, child } of children) yield serialise(child, { parent: { index, ...parent } });
 }
 
 /** Runs a few calls at a time. After a failure, it starts no more, and waits for the running ones. */
@@ -214,6 +274,41 @@ async function forEachShare(
 ): Promise<void> {
   for (let start = 0; start < shares.length; start += QUEUES_AT_ONCE)
     await allSettledOrThrow(shares.slice(start, start + QUEUES_AT_ONCE).map(run));
+}
+
+/** A parent that no longer waits needs no children. */
+function ignoreEndedParent(thrown: unknown): undefined {
+  if (KQueueyError.is(thrown) && thrown.code === "PARENT_NOT_WAITING") return undefined;
+  throw thrown;
+}
+
+/** Throws unless the parent was waiting, and all of its unfinished places now have a message. */
+function checkRepair(messageId: string, batches: readonly SendBatchResult[]): void {
+  // The first children of a repair may release the parent before the last ones arrive.
+  const wasWaiting = batches.some(({ sent }) => sent > 0);
+  const failures = batches
+    .flatMap((batch) => batch.failures)
+    .filter(({ error }) => !(wasWaiting && error.code === "PARENT_NOT_WAITING"));
+  const refusal = failures.find(({ error }) => !hasReason(error, "place-unrepaired"))?.error;
+  if (refusal !== undefined) {
+    const { code, message, details } = refusal;
+    const text = `the repair of the parent ${messageId} has failed: ${message}`;
+    throw new KQueueyError(code, text, { details: { ...details, messageId }, cause: refusal });
+  }
+  const added = batches.flatMap((batch) => batch.unrepaired ?? []);
+  const indexes = ascending([...failures.map(({ index }) => index), ...added]);
+  if (indexes.length === 0) return;
+  const reason =
+    failures[0]?.error.message ??
+    "handlers have added them, so redrive their dead letters or run those handlers again";
+  const more = indexes.length > INDEXES_SHOWN_MAX ? ", ..." : "";
+  const shown = indexes.slice(0, INDEXES_SHOWN_MAX).join(", ") + more;
+  const text = `the parent ${messageId} still has failed places (${shown}): ${reason}`;
+  throw errorWithReason("place-unrepaired", text, { messageId, unrepaired: indexes.length });
+}
+
+function ascending(indexes: number[]): number[] {
+  return indexes.sort((a, b) => a - b);
 }
 
 function childError(index: number, cause: KQueueyError): KQueueyError {

@@ -43,11 +43,12 @@ export const FAN_IN_OPTIONS: RulesOf<FanInOptions> = {
     return isValid ? undefined : "a received message, its receipt handle, or false";
   },
 };
-const PARENT: RulesOf<ParentRef> = {
+const PLACE: RulesOf<Pick<ParentRef, "queue" | "id" | "index">> = {
   queue: isString,
   id: isString,
   index: integerInRange({ min: 0, max: JOB_LIMITS.children.max - 1 }),
 };
+const PARENT: RulesOf<ParentRef> = { ...PLACE, repair: oneOf(true, false), children: isChildCount };
 
 /** The destination of a message, as far as it decides which of these options the message may have. */
 export interface Destination {
@@ -108,8 +109,11 @@ export function withFanInOptions(
 
 /** Returns a copy, because the caller may reuse the object for its next child before this one has been sent. */
 function checkParent(parent: ParentRef): ParentRef {
-  const { queue, id, index } = parent;
+  const { queue, id, index, repair, children } = parent;
   rejectUnknownOptions("parent", parent, PARENT);
-  checkValues({ queue, id, index }, PARENT, { prefix: "parent.", required: true });
-  return { queue: checkQueueName(queue), id, index };
+  checkValues({ queue, id, index }, PLACE, { prefix: "parent.", required: true });
+  const place = { queue: checkQueueName(queue), id, index };
+  if (repair === undefined && children === undefined) return place;
+  checkValues({ queue, id, index, repair, children }, PARENT, { prefix: "parent." });
+  return { repair, children, ...place };
 }

@@ -52,13 +52,22 @@ export function jobOptionsOf(message: JobOptions, isFifo: boolean): HotJobOption
   return Object.values(job).some((value) => value !== undefined) ? job : undefined;
 }
 
+/** The job options that an older node would ignore. */
+type NewOptions = Pick<HotJobOptions, "cost" | "joins"> & {
+  readonly parent?: Pick<NonNullable<HotJobOptions["parent"]>, "repair" | "children"> | undefined;
+};
+
 /** Returns the feature of these messages that an older node would ignore, if they use one. */
 export function newFeatureOfMessages(
-  messages: readonly { readonly job?: Pick<HotJobOptions, "cost" | "joins"> | undefined }[],
+  messages: readonly {
+    readonly job?: NewOptions | undefined;
+  }[],
 ): NewFeature | undefined {
   for (const { job } of messages) {
     if (job?.cost !== undefined) return "costs";
     if (job?.joins) return "parents that join the parent of a job";
+    if (job?.parent?.repair === true || job?.parent?.children !== undefined)
+      return "repairs of children";
   }
   return undefined;
 }

@@ -155,6 +155,7 @@ export class Sender {
     const wantIds = options.ids === true;
     const ids: (Sent | undefined)[] = [];
     const failures: SendFailure[] = [];
+    const unrepaired: number[] = [];
     let stored = 0;
     const counts = { duplicates: 0, replaced: 0, unmatched: 0 };
     const send = async (messages: readonly OutgoingMessage[], first: number): Promise<void> => {
@@ -169,6 +170,7 @@ export class Sender {
         counts.replaced += response.replaced ?? 0;
         counts.unmatched += response.unmatched ?? 0;
         stored += messages.length;
+        for (const place of unrepairedIn(response)) unrepaired.push(place);
         for (const result of response.results) {
           const index = first + result.index;
           if (!result.ok) {
@@ -215,7 +217,13 @@ export class Sender {
     const first = failures[0];
     if (first !== undefined && options.failures !== "return")
       throw batchError(first, { sent, ...unlessZero(counts) }, failures);
-    return { sent, failures, ids: wantIds ? ids : undefined, ...unlessZero(counts) };
+    return {
+      sent,
+      failures,
+      ids: wantIds ? ids : undefined,
+      ...unlessZero(counts),
+      ...unlessEmpty(unrepaired),
+    };
   }
 
   async #sendWithKey(
@@ -239,7 +247,12 @@ export class Sender {
     if (cause !== undefined && options.failures !== "return")
       throw batchError(cause, counts, failures);
     const ids = results.map((each) => (each.ok ? sentOf(each) : undefined));
-    return { failures, ids: options.ids === true ? ids : undefined, ...counts };
+    return {
+      failures,
+      ids: options.ids === true ? ids : undefined,
+      ...counts,
+      ...unlessEmpty(unrepairedIn(response)),
+    };
   }
 
   /** Flushes, and resolves when no send is waiting or in flight. */
@@ -519,11 +532,23 @@ function inSlotAndKeyOrder(send: ChunkedSenderDeps["send"]): ChunkedSenderDeps["
 }
 
 function sentOf(result: Extract<HotSendResponse["results"][number], { ok: true }>): Sent {
-  const { messageId, sequence, duplicate, replaced, matched } = result;
+  const { messageId, sequence, duplicate, replaced, matched, unrepaired } = result;
+  if (unrepaired !== undefined) {
+    const flags = { ...(duplicate && { duplicate }), ...(replaced && { replaced }) };
+    return { messageId, sequence, unrepaired, ...flags };
+  }
   if (matched !== undefined)
     return { messageId, sequence, matched, ...(duplicate && { duplicate }) };
   if (replaced === true) return { messageId, sequence, replaced };
   return duplicate === true ? { messageId, sequence, duplicate } : { messageId, sequence };
+}
+
+function unrepairedIn({ results }: HotSendResponse): readonly number[] {
+  return results.flatMap((each) => (each.ok ? (each.unrepaired ?? []) : []));
+}
+
+function unlessEmpty(unrepaired: readonly number[]): Pick<SendBatchResult, "unrepaired"> {
+  return unrepaired.length === 0 ? {} : { unrepaired: [...unrepaired].sort((a, b) => a - b) };
 }
 
 type BatchCounts = Pick<SendBatchResult, "duplicates" | "replaced" | "unmatched">;

@@ -133,10 +133,12 @@ function jobOptionsOf(take: (name: string) => unknown): JobOptions & FanInOption
 
 function parentOf(value: unknown): ParentRef | undefined {
   if (value === undefined) return undefined;
-  if (isRecord(value) && Object.keys(value).length === 3) {
-    const { queue, id, index } = value;
-    if (typeof queue === "string" && typeof id === "string" && typeof index === "number")
-      return { queue, id, index };
+  if (isRecord(value)) {
+    const { queue, id, index, repair, ...others } = value;
+    const isPlace =
+      typeof queue === "string" && typeof id === "string" && typeof index === "number";
+    if (isPlace && Object.keys(others).length === 0)
+      return { queue, id, index, ...(booleanOf("parent.repair", repair) && { repair: true }) };
   }
   throw invalidMessage('parent must be an object such as {"queue":"assemble","id":"…","index":0}');
 }

@@ -45,6 +45,7 @@ const PER_MESSAGE_ERRORS: ReadonlySet<ErrorCode> = new Set([
   "INVALID_MESSAGE",
   "MESSAGE_TOO_LARGE",
   "PARENT_NOT_WAITING",
+  "UNSAFE",
 ]);
 const MISSING_TARGET_ERRORS: ReadonlySet<ErrorCode> = new Set([
   "QUEUE_NOT_FOUND",
