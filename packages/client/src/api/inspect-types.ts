@@ -232,7 +232,7 @@ export interface QueueStats {
   readonly maxMessages?: number;
   /** Present if the responding node sends its audit records to this queue. */
   readonly isAuditQueue?: boolean;
-  /** The parents that wait only for failed children, or have not changed for a day. Absent if it is 0. */
+  /** The parents that are closed, wait only for failed children, or have not changed for a day. Absent if it is 0. */
   readonly stalledParents?: number;
   /** Deliveries per second that failed or whose lease expired, averaged like the other rates. Absent if it is 0. */
   readonly failedPerSecond?: number;

@@ -197,7 +197,7 @@ export interface QueueStats {
   readonly recentFailures?: number;
   readonly recentDeliveries?: number;
   readonly recentExpiries?: number;
-  /** The parents that wait only for failed children, or have not changed for a day. Absent if it is 0. */
+  /** The parents that are closed, wait only for failed children, or have not changed for a day. Absent if it is 0. */
   readonly stalledParents?: number;
   /** The messages for which a worker has reported a failure. Absent if it is 0, and in totals. */
   readonly failedMessages?: number;

@@ -161,7 +161,7 @@ export const METRICS = {
   },
   kqueuey_queue_stalled_parents: {
     type: "gauge",
-    help: "Number of parents that wait only for failed children, or have not changed for a day; absent if 0 (reported by the queue's leader only).",
+    help: "Number of parents that are closed, wait only for failed children, or have not changed for a day; absent if 0 (reported by the queue's leader only).",
     labels: ["queue", "partition"],
   },
   kqueuey_queue_failed_messages: {

@@ -315,7 +315,7 @@ export type QueueStats = Message<"kqueuey.v1.QueueStats"> & {
   isAuditQueue: boolean;
 
   /**
-   * The parents that wait only for failed children, or have not changed for a day.
+   * The parents that are closed, wait only for failed children, or have not changed for a day.
    */
   stalledParents: number;
 
