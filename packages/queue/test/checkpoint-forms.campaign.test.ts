@@ -38,6 +38,7 @@ import {
   Level5Driver,
   perSecond,
 } from "./job-driver.ts";
+import { FIRST, Level11Driver } from "./parent-driver.ts";
 import { adoptSchedules, dropSchedules } from "./schedule-commands.ts";
 import { arriving, deliver, itemsOf, settle, ship } from "./transfer-commands.ts";
 
@@ -70,6 +71,7 @@ revival after a backoff         395    586239e1
 lease extended by a grace       424    016bc90b
 overtaken follow-up             579    f1889dc1
 outbox order in a slot          388    c63b9b8a
+claims and a closed parent      672    0f5cf4ab
 children and an heir            521    027ac6de
 retention marks                 349    8ff42d62
 `;
@@ -350,6 +352,13 @@ const STATES: Readonly<Record<string, () => Driver>> = {
     const messages = [2, 1].map((originSequence) => arriving(1, { originSequence, job }));
     driver.run([deliver(1, ...messages)]);
     expect(driver.depth()).toEqual([1, 0, 0]);
+    return driver;
+  },
+  "claims and a closed parent"() {
+    const driver = new Level11Driver({});
+    driver.send({ children: 2 });
+    driver.claimMany(33);
+    driver.close(FIRST);
     return driver;
   },
   "children and an heir"() {

@@ -13,6 +13,7 @@ import {
   perSecond,
   type TestJob,
 } from "./job-driver.ts";
+import { ParentDriver } from "./parent-driver.ts";
 
 setFlagsFromString("--expose-gc");
 const collect: unknown = runInNewContext("gc");
@@ -53,6 +54,16 @@ test("the estimate for children is close to the real heap", () => {
   const parent = { group: groupId(1), queueId: queueId(2), sequence: sequence(3) };
   const { heap, estimate } = measure((index) => ({ place: { index, ...parent } }));
   expect(heap).toBeLessThan(1.2 * estimate);
+});
+
+test("the estimate for claims is close to the real heap", () => {
+  const driver = new ParentDriver({});
+  driver.send({ children: 1 });
+  const before = heapBytes();
+  // The map of the claims has just doubled its capacity at this count.
+  driver.claimMany(2 ** 15 + 1);
+  const heap = heapBytes() - before;
+  expect(heap).toBeLessThan(1.2 * driver.jobBytes());
 });
 
 test("messages with different times to live have no records of their own", () => {

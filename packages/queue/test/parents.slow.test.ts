@@ -2,47 +2,17 @@
 
 import { groupId, must } from "@kqueuey/base";
 import { describe, expect, it } from "vitest";
-import { BLOCK_BYTES, type PlaceState } from "../src/format/fan-in/place-block.ts";
-import { type ChildCounts, PLACE, queueId, sequence } from "../src/index.ts";
-import { checkpoint, entryOf, type PlainOutcome, restored, type UnitStore } from "./driver.ts";
+import { BLOCK_BYTES } from "../src/format/fan-in/place-block.ts";
+import { PLACE, queueId, sequence } from "../src/index.ts";
+import type { PlainOutcome } from "./driver.ts";
 import { HOUR } from "./fixtures.ts";
-import { deadLettersTo, JobDriver, reportOf } from "./job-driver.ts";
+import { deadLettersTo } from "./job-driver.ts";
+import { FIRST, ParentDriver } from "./parent-driver.ts";
 
 const DAY = 24 * HOUR;
 const QUEUE = queueId(1);
-const FIRST = { group: groupId(0), queueId: QUEUE, sequence: sequence(1) };
 const WAITING = [0, 0, 1];
 const AVAILABLE = [1, 0, 0];
-
-/** A driver that continues from its incremental checkpoints whenever a test calls `reload`. */
-class ParentDriver extends JobDriver {
-  readonly #store: UnitStore = new Map();
-
-  /** Reports places of the message 1, or of the parent at another address, in one command. */
-  report(state: PlaceState, indexes: readonly number[], parent = FIRST): PlainOutcome {
-    const command = reportOf(parent, state, indexes);
-    return this.apply(entryOf(command, this.timeMs))[0] ?? {};
-  }
-
-  counts(): ChildCounts | undefined {
-    return this.result(1)?.children;
-  }
-
-  change(change: { action: "cancel" | "retry" | "reschedule"; [more: string]: unknown }): unknown {
-    return this.job({ op: "changeMessage", queue: 1, message: 1, ...change })["result"];
-  }
-
-  jobBytes(): number {
-    return this.machine.jobs.memory().reduce((sum, { bytes }) => sum + bytes, 0);
-  }
-
-  reload(): void {
-    checkpoint(this.machine, this.#store, { mode: "changed" });
-    const machine = restored(this.#store);
-    expect(machine.stateHash()).toBe(this.machine.stateHash());
-    this.replace(machine);
-  }
-}
 
 function range(first: number, end: number): number[] {
   return Array.from({ length: end - first }, (_, i) => first + i);

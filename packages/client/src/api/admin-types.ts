@@ -303,4 +303,14 @@ export interface GroupRecovery {
   readonly nodes: readonly number[];
   /** The names of the group's queues. */
   readonly queues: readonly string[];
+  /**
+   * The parents that were waiting when the group was recovered, if there were any. They may have lost places that the
+   * handlers of their children had added.
+   */
+  readonly waitingParents?: {
+    /** Undefined if the parents could not be read. */
+    readonly count: number | undefined;
+    /** At most 100 of them. */
+    readonly first: readonly { readonly queue: string; readonly messageId: string }[];
+  };
 }

@@ -231,7 +231,11 @@ function planCalls(caller: Caller): Pick<ClusterAdmin, "getPlan" | "changePlan" 
         term: Number(term),
         entry: Number(entry),
       }));
-      return { group, recovered, survivors, lostNodes, nodes, queues };
+      const recovery = { group, recovered, survivors, lostNodes, nodes, queues };
+      if (response.waitingParents === undefined) return recovery;
+      const { count, first } = response.waitingParents;
+      const named = first.map(({ queue, messageId }) => ({ queue, messageId }));
+      return { ...recovery, waitingParents: { count, first: named } };
     },
   };
 }

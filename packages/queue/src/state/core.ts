@@ -14,6 +14,7 @@ import { ChainHash } from "./chain-hash.ts";
 import { RequestLedger } from "./dedup/request-ledger.ts";
 import { EntryBudget } from "./entry-budget.ts";
 import { UnreportedBlocks } from "./fan-in/unreported-blocks.ts";
+import type { ParentList } from "./fan-in/waiting-parents.ts";
 import { GroupHistories } from "./history/message-history.ts";
 import { MoveTaskTable } from "./moves/move-tasks.ts";
 import { DeadlineIndex } from "./order/deadline-index.ts";
@@ -116,6 +117,8 @@ export class Core {
   restoreCompletedIndex = 0;
   /** The last backup freeze whose end this process applied. Not replicated. */
   endedFreeze: EndedFreeze | undefined = undefined;
+  /** The parents that were waiting at the last `recoverGroup`, if this process applied it. Not replicated. */
+  recoveredParents: ParentList | undefined = undefined;
   matchVector: MatchVector | undefined = undefined;
   readonly retentionClock: RetentionClock = new RetentionClock();
   /** The cluster time of the last entry that started a grace, or 0. See lease-grace.ts. */

@@ -6,6 +6,7 @@ import {
   wasCancelledBefore,
 } from "../apply/dedup/cancelled-keys.ts";
 import { importsOfKey } from "../apply/dedup/imported-keys.ts";
+import { listParentsAtRisk } from "../apply/fan-in/parents-at-risk.ts";
 import { isNearLimit, limitsGroups, queueAllowance } from "../apply/limits/delivery-limits.ts";
 import { findOccupant, newestInSlot } from "../apply/messages/slot-precedence.ts";
 import { resultKeyOf } from "../apply/results/results.ts";
@@ -19,6 +20,7 @@ import type { SendOrder } from "../format/messages/send-order.ts";
 import { hasLimits } from "../format/queues/job-attributes.ts";
 import { splitSend } from "../format/routing/addressing.ts";
 import type { Core } from "../state/core.ts";
+import type { ParentList } from "../state/fan-in/waiting-parents.ts";
 import { idOf, idOfMoved, locate } from "../state/message-location.ts";
 import type { QueueState } from "../state/queue.ts";
 import type { EndedMessage } from "../state/queue-jobs.ts";
@@ -55,7 +57,7 @@ export interface JobCounts {
   readonly schedules: number;
   readonly slots: number;
   readonly results: number;
-  /** The parents that wait only for failed children, or have not changed for a day. Absent if it is 0. */
+  /** The parents that are closed, wait only for failed children, or have not changed for a day. Absent if it is 0. */
   readonly stalledParents?: number | undefined;
 }
 /** The counts of a queue that uses no job feature. */
@@ -170,6 +172,16 @@ export class JobsView {
   runnable(queueId: QueueId, nowMs: number): RunnableJobs | undefined {
     const queue = this.#core.queues.get(queueId);
     return queue && viewRunnable(queue, Math.max(nowMs, this.#core.now));
+  }
+
+  /** Lists the parents that a recovery from this state would put at risk. */
+  parentsAtRisk(): ParentList {
+    return listParentsAtRisk(this.#core);
+  }
+
+  /** The parents that the last recovery of this Raft group has put at risk, if this process has applied it. */
+  get recoveredParents(): ParentList | undefined {
+    return this.#core.recoveredParents;
   }
 
   /** Estimates the memory of each queue's job state. */

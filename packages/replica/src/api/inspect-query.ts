@@ -10,6 +10,7 @@ import type {
   GroupCandidate,
   JobStanding,
   MessageView,
+  ParentList,
   PausedBacklog,
   PeekOrder,
   QueueId,
@@ -97,6 +98,8 @@ export type InspectQuery =
   | SourceQuery
   /** Reads the counters and backlogs of topics. */
   | { readonly kind: "topics"; readonly selections: readonly TopicSelection[] }
+  /** Lists the parents that the last recovery of the group has put at risk. It needs feature level 11. */
+  | { readonly kind: "recoveredParents" }
   /** The leader replies with `applied`. Unlike `catchUp`, it fails without a leader. */
   | { readonly kind: "appliedIndex" }
   /** Like `appliedIndex`, but the reply waits until the copies that a topic has now have arrived. */
@@ -232,7 +235,7 @@ export interface QueueActivity {
   /** The estimated number of workers in the last 30 to 60 seconds. */
   readonly workers: number;
   readonly limit: ActiveLimit | undefined;
-  /** The parents that wait only for failed children, or have not changed for a day. Absent if it is 0. */
+  /** The parents that are closed, wait only for failed children, or have not changed for a day. Absent if it is 0. */
   readonly stalledParents?: number;
   /** The messages for which a worker has reported a failure. Absent if it is 0. */
   readonly failedMessages?: number;
@@ -365,6 +368,8 @@ export type InspectResult =
       readonly activity?: GroupActivity;
       readonly overview?: GroupOverview;
     }
+  /** The list is undefined if the leader has not applied a recovery since it started. */
+  | { readonly kind: "recoveredParents"; readonly parents: ParentList | undefined }
   | { readonly kind: "fates"; readonly fates: string }
   | { readonly kind: "jobStanding"; readonly standing: JobStanding }
   // The queries `cancelled`, `keyed` and `slot` have this result too.

@@ -154,6 +154,7 @@ export class Inspector {
       case "fates":
       case "groupBacklogs":
       case "jobStanding":
+      case "recoveredParents":
         respond(this.#readView(query));
         return;
       case "keyed":
@@ -172,9 +173,14 @@ export class Inspector {
   }
 
   #readView(
-    query: Extract<InspectQuery, { kind: "fates" | "groupBacklogs" | "jobStanding" }>,
+    query: Extract<
+      InspectQuery,
+      { kind: "fates" | "groupBacklogs" | "jobStanding" | "recoveredParents" }
+    >,
   ): InspectResult {
-    const { partitions, messageGroups, leases } = this.#deps.machine();
+    const { partitions, messageGroups, leases, jobs } = this.#deps.machine();
+    if (query.kind === "recoveredParents")
+      return { kind: query.kind, parents: jobs.recoveredParents };
     const { kind, queueId } = query;
     if (kind === "fates") return { kind, fates: partitions.fates(queueId) };
     if (kind === "jobStanding")

@@ -21,8 +21,8 @@ import {
   type WallTimeMs,
   wallTime,
 } from "@kqueuey/base";
-import type { QueueMachine } from "@kqueuey/queue";
-import { displayName } from "@kqueuey/queue";
+import type { ParentList, QueueMachine } from "@kqueuey/queue";
+import { displayName, NAMED_PARENTS_MAX } from "@kqueuey/queue";
 import type { Entry } from "@kqueuey/raft";
 import type {
   GroupStore,
@@ -133,6 +133,17 @@ export class Salvage {
   /** The queues of the groups that are not missing. */
   get queues(): readonly VerifiedQueue[] {
     return this.groups.flatMap((id) => this.#best.get(id)?.queues ?? []);
+  }
+
+  /** The waiting parents, whose claims may be missing from the export. */
+  get parentsAtRisk(): ParentList {
+    const lists = this.groups.flatMap(
+      (id) => this.#best.get(id)?.machine.jobs.parentsAtRisk() ?? [],
+    );
+    return {
+      count: lists.reduce((sum, { count }) => sum + count, 0),
+      first: lists.flatMap(({ first }) => first).slice(0, NAMED_PARENTS_MAX),
+    };
   }
 
   /** Returns the position of the last log entry of a group that is not missing. */

@@ -107,6 +107,7 @@ export const INSPECT_QUERY: Codec<InspectQuery> = union<InspectQuery>({
   jobStanding: [43, { queueId: QUEUE_ID, sequence: nonZero(u48, sequence), token: u48 }],
   topics: [50, { selections: list(u16, TOPIC_SELECTION, TOPIC_SELECTIONS_MAX) }],
   appliedIndex: [51, {}],
+  recoveredParents: [56, {}],
   awaitCopies: [55, { queueId: QUEUE_ID }],
   export: [60, { queueId: QUEUE_ID, after: u48, limit: u16 }],
 });

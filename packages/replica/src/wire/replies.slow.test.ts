@@ -304,6 +304,19 @@ pin("a reply of feature level 10", REPLY, [
     },
   ],
   [
+    `16 01 63 020000000000 01 020506 0170 0166 70110100 02000000 02000000 02 04000000 6f110100
+     01 0000 080000000000 090000000000 01 00 05000000 020906`,
+    {
+      kind: "result",
+      result: {
+        children: CHILDREN,
+        waitingAt: WAITING_AT,
+        places: { isClosed: true, allowFailures: false, sentTotal: 5, states: Uint8Array.of(9, 6) },
+        ...RESULT,
+      },
+    },
+  ],
+  [
     "170002",
     { kind: "described", view: undefined, jobCounts: { stalledParents: 3, ...JOB_COUNTS } },
   ],

@@ -59,6 +59,7 @@ const requests: EngineRequest[] = [
       bodyBytes: 1_024,
     },
   },
+  { kind: "inspect", query: { kind: "recoveredParents" } },
   { kind: "inspect", query: { kind: "sources", queueIds: [queueId(7), queueId(8)] } },
   {
     kind: "inspect",
@@ -228,6 +229,10 @@ const replies: EngineReply[] = [
   },
   { kind: "granted", grant: grantOf(1, true), records: [record("")], checked: false },
   { kind: "granted", grant: grantOf(0, false), records: [], checked: false },
+  { kind: "outcome", outcome: { kind: "claimed", result: { kind: "added", index: 70_000 } } },
+  { kind: "outcome", outcome: { kind: "claimed", result: { kind: "found", index: 3, state: 2 } } },
+  { kind: "outcome", outcome: { kind: "claimed", result: { kind: "not-waiting" } } },
+  { kind: "outcome", outcome: { kind: "closed", isClosed: [true, false] } },
   {
     kind: "outcome",
     outcome: { kind: "move", taskId: new Uint8Array(16).fill(9), moved: 5, replayed: false },

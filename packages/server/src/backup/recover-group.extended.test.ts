@@ -154,6 +154,17 @@ describe("recovering a data group", () => {
     expect(await user.texts("jobs")).toEqual(["kept", "later"]);
   });
 
+  test("the parents that were waiting are named, by a recovery and by an export", async () => {
+    const scene = await Scene.start();
+    const messageId = await scene.user.send("jobs", "parent", { job: { children: 1 } });
+    const waitingParents = { count: 1, first: [{ queue: "jobs", messageId }] };
+    scene.lose();
+    expect(await scene.recover()).toMatchObject({ recovered: true, waitingParents });
+    scene.cluster.advance(1_000);
+    const salvage = await salvageOf(scene.cluster, scene.survivor);
+    expect(salvage.parentsAtRisk).toEqual(waitingParents);
+  });
+
   test("no id, token or receipt of the lost entries is valid again, and leases end", async () => {
     const scene = await Scene.start();
     const { user } = scene;

@@ -34,6 +34,22 @@ test.each([
 });
 
 test.each([
+  [undefined, /copied\.\nRecover any/],
+  [
+    { count: 1, first: [{ queue: "orders", messageId: "a" }] },
+    /1 parent was waiting for children:\n {2}orders a\nIf/,
+  ],
+  [
+    { count: 3, first: [{ queue: "orders", messageId: "a" }] },
+    /3 parents were .*\n.*\n {2}and 2 more/,
+  ],
+  [{}, /could not be read/],
+])("a recovery names the waiting parents %j", async (waitingParents, expected) => {
+  const result = { ...LOST, recovered: true, nodes: [1, 2, 3], waitingParents };
+  expect((await run(result, "--group", "4", "--from", "2")).out).toMatch(expected);
+});
+
+test.each([
   [["--group", "4", "--from", "2"], ['{"group":4,"from":2}']],
   [["--group", "4", "--empty"], ['{"group":4,"empty":true}']],
   [["--group", "4", "--empty", "--from", "2"], []],

@@ -2,6 +2,7 @@
 import type { GroupRecovery } from "@kqueuey/client";
 import { listOf } from "@kqueuey/contract";
 import { pluralize } from "../../backups/format.ts";
+import { describeParentsAtRisk } from "../../backups/parents-at-risk.ts";
 import { adminFor } from "../../cluster/admin-command.ts";
 import { type ClusterOptions, print } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
@@ -61,6 +62,7 @@ function recoveredLines(result: GroupRecovery, from: number | undefined): readon
   return [
     `recovered group ${group} ${source}, with ${describeQueues(queues)}`,
     `Its replicas are now on ${listOf("node", nodes)}. \`kqueuey cluster status\` shows when they have all been copied.`,
+    ...describeParentsAtRisk(result.waitingParents),
     "Recover any other group that has lost its quorum, and then remove the lost nodes: kqueuey cluster remove NODE",
   ];
 }

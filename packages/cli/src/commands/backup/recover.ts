@@ -13,6 +13,7 @@ import { abortable, saveBackupFile } from "../../backups/backup-file.ts";
 import { isDataDirectory, readDataDirectory } from "../../backups/data-directory.ts";
 import { describeHead } from "../../backups/format.ts";
 import { type Omission, omissionsOf } from "../../backups/omissions.ts";
+import { describeParentsAtRisk } from "../../backups/parents-at-risk.ts";
 import { describeContents } from "../../backups/stored-contents.ts";
 import { TransferProgress } from "../../backups/transfer-progress.ts";
 import { addClusterOptions, announceTarget, print } from "../../cluster/cluster-command.ts";
@@ -100,6 +101,8 @@ async function recover(
     });
   const emptied = missing.map((id) => ({ id, queues: [...new Set(salvage.queueNamesOf(id))] }));
   const omitted = omissionsOf(salvage);
+  const { parentsAtRisk } = salvage;
+  const waitingParents = parentsAtRisk.count === 0 ? undefined : parentsAtRisk;
   const lines = [
     `node ${node}: term ${term}, entry ${formatCount(index)}${writtenAt === undefined ? "" : `, written ${writtenAt}`}`,
     ...groups.map(
@@ -114,7 +117,7 @@ async function recover(
   ];
   if (damaged > 0)
     lines.push(`${formatMessages(damaged)} of them cannot be read because of corruption`);
-  lines.push(...omitted.map(describeOmission));
+  lines.push(...omitted.map(describeOmission), ...describeParentsAtRisk(waitingParents));
   const { to, json } = options;
   if (to === undefined) lines.push(isCombined ? "`--to FILE` exports this data." : COMPARE_ADVICE);
   else lines.push(...(await exportTo(context, salvage, { to, json })));
@@ -130,6 +133,7 @@ async function recover(
         ...(groups.length > 0 && { groups }),
         ...(emptied.length > 0 && { emptied }),
         ...(omitted.length > 0 && { omitted }),
+        waitingParents,
         ...file,
       },
       text: `${lines.join("\n")}\n`,

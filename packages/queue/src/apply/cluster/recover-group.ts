@@ -6,6 +6,7 @@
 import { readRecoverGroup } from "../../format/cluster/recover-command.ts";
 import { type Core, STEP } from "../../state/core.ts";
 import { type Call, finish, reject } from "../call.ts";
+import { listParentsAtRisk } from "../fan-in/parents-at-risk.ts";
 import { deleteQueue } from "../queues/queues.ts";
 import { advanceCounters, endAllLeases } from "./after-restore.ts";
 
@@ -29,6 +30,8 @@ export function applyRecoverGroup(core: Core, call: Call): void {
     const { number = 0, items = [] } = core.transfers.outgoing.get(group) ?? {};
     core.transfers.setOutgoing(group, { number: Math.max(number, shipmentFloor), items });
   }
+  // The reports that have waited for this group may release a parent before anyone asks for the list.
+  core.recoveredParents = listParentsAtRisk(core);
   core.chain.mix(STEP.recover);
   core.chain.number(core.wall);
   finish(call, true);

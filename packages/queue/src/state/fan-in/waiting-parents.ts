@@ -41,6 +41,18 @@ const MINUTE_MS = 60_000;
 /** The minute under which the index counts a parent that is closed or has no pending place. It is stalled at once. */
 const LONG_AGO = Number.NEGATIVE_INFINITY;
 
+/** A parent, as users name it. */
+export interface NamedParent {
+  readonly queue: string;
+  readonly messageId: string;
+}
+
+/** A number of parents, and the first of them. */
+export interface ParentList {
+  readonly count: number;
+  readonly first: readonly NamedParent[];
+}
+
 /** A block of a waiting parent. At least one bit is set, and no place has both of its bits set. */
 export class ReceivedBlock implements PlaceBlock, TableRecord<string> {
   readonly key: string;
@@ -74,6 +86,11 @@ export class WaitingParents {
     const table = { content: RECEIVED_BLOCKS_CONTENT, queueId };
     this.blocks = new RecordTable(deps, table, { bytes: 0 });
     this.claims = new PlaceClaims(deps, queueId);
+  }
+
+  /** The number of waiting parents. */
+  get count(): number {
+    return this.stalledAt(Number.POSITIVE_INFINITY);
   }
 
   /** The estimated memory of the blocks and the claims. */

@@ -24,8 +24,7 @@ export function checkParents(queue: QueueState): string | undefined {
       if (found !== undefined) return `the waiting parent ${sequence} ${found}`;
     }
   }
-  if (parents.stalledAt(Number.POSITIVE_INFINITY) !== waiting)
-    return "the index of parents does not match the messages";
+  if (parents.count !== waiting) return "the index of parents does not match the messages";
   for (const { sequence, number } of parents.blocks.values()) {
     const owner = locate(queue, sequence);
     const total = (owner && waitingProgress(owner.page, owner.position))?.total ?? 0;

@@ -1,11 +1,12 @@
 /** Assesses or recovers a data group for `/members`. The result has the form of `RecoverGroupResponse`. */
-import { groupId, nodeId } from "@kqueuey/base";
+import { type GroupId, groupId, nodeId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
-import { displayName } from "@kqueuey/queue";
+import { displayName, firstLevelWith, type ParentList } from "@kqueuey/queue";
 import { METADATA_GROUP, type NodeEngine, type Recovery } from "@kqueuey/replica";
+import { callEngine } from "../../broker/calls/engine-call.ts";
 
 /** The part of the engine that recovers groups. */
-export type RecoveryEngine = Pick<NodeEngine, "recovery" | "replica">;
+export type RecoveryEngine = Pick<NodeEngine, "recovery" | "replica" | "call" | "cancel">;
 
 /** An operator's request. Without `from` or `empty`, the group is only assessed. */
 export interface RecoverCommand {
@@ -39,6 +40,7 @@ export async function recoverGroup(
   const names = new Set(
     entries.flatMap(({ name, state }) => (state === "active" ? [displayName(name)] : [])),
   );
+  const waitingParents = kind === "recovered" ? await readParentsAtRisk(engine, group) : undefined;
   return {
     group,
     recovered: kind === "recovered",
@@ -46,5 +48,23 @@ export async function recoverGroup(
     lostNodes: lost,
     nodes,
     queues: [...names].sort(),
+    ...(waitingParents?.count !== 0 && { waitingParents }),
   };
+}
+
+/** The recovery has succeeded by now, so a failed read must not fail the call. The list then has no count. */
+async function readParentsAtRisk(
+  engine: RecoveryEngine,
+  group: GroupId,
+): Promise<Partial<ParentList>> {
+  const level = engine.replica(METADATA_GROUP)?.machine.level ?? 0;
+  if (level < firstLevelWith("hasFlows")) return { count: 0 };
+  const request = {
+    kind: "inspect",
+    query: { kind: "recoveredParents" },
+    caller: undefined,
+  } as const;
+  const reply = await callEngine(engine, group, request).catch(() => undefined);
+  const result = reply?.kind === "inspected" ? reply.result : undefined;
+  return (result?.kind === "recoveredParents" ? result.parents : undefined) ?? {};
 }

@@ -2,7 +2,7 @@
 import { decodeUtf8, encodeUtf8, type GroupId, must } from "@kqueuey/base";
 import type { QueueView } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
-import type { Broker, ReceivedMessage } from "../../broker/broker.ts";
+import type { Broker, NewMessage, ReceivedMessage } from "../../broker/broker.ts";
 import { CallAborter } from "../../broker/call-signal.ts";
 import type { MemoryCluster } from "../../testing/memory-cluster.ts";
 import type { MemoryNode } from "../../testing/memory-node.ts";
@@ -36,7 +36,7 @@ export class User {
   async send(
     queue: string,
     text: string,
-    more: { delayMs?: number; deduplicationId?: string } = {},
+    more: Pick<NewMessage, "delayMs" | "deduplicationId" | "job"> = {},
   ): Promise<string> {
     const message = { body: encodeUtf8(text), attributes: [], ...more };
     const [result] = await settle(this.cluster, this.node.broker.send(CALL, queue, [message]));

@@ -10,7 +10,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/admin.proto.
  */
 export const file_kqueuey_v1_admin: GenFile = /*@__PURE__*/
-  fileDesc("ChZrcXVldWV5L3YxL2FkbWluLnByb3RvEgprcXVldWV5LnYxIhQKEkxpc3RNZW1iZXJzUmVxdWVzdCLIAQoTTGlzdE1lbWJlcnNSZXNwb25zZRIoCgVub2RlcxgBIAMoCzIZLmtxdWV1ZXkudjEuQ2x1c3Rlck1lbWJlchIvCgtpbnZpdGF0aW9ucxgCIAMoCzIaLmtxdWV1ZXkudjEuT3Blbkludml0YXRpb24SDQoFbGV2ZWwYAyABKA0SEQoEbmV4dBgEIAEoDUgAiAEBEg8KB21pc3NpbmcYBSADKA0SEQoEcmlzaxgGIAEoCUgBiAEBQgcKBV9uZXh0QgcKBV9yaXNrIpMBCg1DbHVzdGVyTWVtYmVyEgoKAmlkGAEgASgNEgwKBHJvbGUYAiABKAkSFAoMcGVlcl9hZGRyZXNzGAMgASgJEhIKCmNsaWVudF91cmwYBCABKAkSDwoHaGVhbHRoeRgFIAEoCBIPCgdkcmFpbmVkGAYgASgIEgwKBHpvbmUYByABKAkSDgoGYmVoaW5kGAggASgEInsKDk9wZW5JbnZpdGF0aW9uEgwKBG5vZGUYASABKA0SFQoIcmVwbGFjZXMYAiABKA1IAIgBARIPCgdlbmRzX21zGAMgASgEEhcKCmNyZWF0ZWRfYnkYBCABKAlIAYgBAUILCglfcmVwbGFjZXNCDQoLX2NyZWF0ZWRfYnkiXQoTSW52aXRlTWVtYmVyUmVxdWVzdBIVCghyZXBsYWNlcxgBIAEoDUgAiAEBEhUKCGxhc3RzX21zGAIgASgESAGIAQFCCwoJX3JlcGxhY2VzQgsKCV9sYXN0c19tcyJWChRJbnZpdGVNZW1iZXJSZXNwb25zZRINCgV0b2tlbhgBIAEoCRIPCgdub2RlX2lkGAIgASgNEg8KB2VuZHNfbXMYAyABKAQSDQoFZmxhZ3MYBCADKAkiJwoXUmV2b2tlSW52aXRhdGlvblJlcXVlc3QSDAoEbm9kZRgBIAEoDSIaChhSZXZva2VJbnZpdGF0aW9uUmVzcG9uc2UiNAoTUmVtb3ZlTWVtYmVyUmVxdWVzdBIMCgRub2RlGAEgASgNEg8KB2RyeV9ydW4YAiABKAgibgoUUmVtb3ZlTWVtYmVyUmVzcG9uc2USDAoEZG9lcxgBIAEoCRIUCgx2b3RlcnNfYWZ0ZXIYAiABKA0SFgoObWF5X2ZhaWxfYWZ0ZXIYAyABKA0SEQoEcmlzaxgEIAEoCUgAiAEBQgcKBV9yaXNrIjAKEkRyYWluTWVtYmVyUmVxdWVzdBIMCgRub2RlGAEgASgNEgwKBHVuZG8YAiABKAgiFQoTRHJhaW5NZW1iZXJSZXNwb25zZSIpChlUcmFuc2ZlckxlYWRlcnNoaXBSZXF1ZXN0EgwKBG5vZGUYASABKA0iHAoaVHJhbnNmZXJMZWFkZXJzaGlwUmVzcG9uc2UiFwoVVXBncmFkZUNsdXN0ZXJSZXF1ZXN0IicKFlVwZ3JhZGVDbHVzdGVyUmVzcG9uc2USDQoFbGV2ZWwYASABKA0iEAoOR2V0UGxhblJlcXVlc3QiWQoRQ2hhbmdlUGxhblJlcXVlc3QSFAoHc3RvcHBlZBgBIAEoCEgAiAEBEhUKCHJlcGxpY2FzGAIgASgNSAGIAQFCCgoIX3N0b3BwZWRCCwoJX3JlcGxpY2FzIoICCgxQbGFuUmVzcG9uc2USEgoKaGFzX2dyb3VwcxgBIAEoCBIQCghyZXBsaWNhcxgCIAEoDRIPCgdzdG9wcGVkGAMgASgIEiUKB3J1bm5pbmcYBCADKAsyFC5rcXVldWV5LnYxLlBsYW5TdGVwEiIKBG5leHQYBSADKAsyFC5rcXVldWV5LnYxLlBsYW5TdGVwEiIKBGRvd24YBiADKAsyFC5rcXVldWV5LnYxLkRvd25Ob2RlEiMKBWxhdGVyGAcgAygLMhQua3F1ZXVleS52MS5QbGFuU3RlcBInCgdsZWFkZXJzGAggAygLMhYua3F1ZXVleS52MS5Ob2RlUXVldWVzIioKCk5vZGVRdWV1ZXMSDAoEbm9kZRgBIAEoDRIOCgZxdWV1ZXMYAiABKA0iQQoIRG93bk5vZGUSDAoEbm9kZRgBIAEoDRISCgpkZWFkX2luX21zGAIgASgNEhMKC2Rlc2NyaXB0aW9uGAMgASgJInAKCFBsYW5TdGVwEgwKBGtpbmQYASABKAkSDQoFZ3JvdXAYAiABKA0SEQoEZnJvbRgDIAEoDUgAiAEBEg8KAnRvGAQgASgNSAGIAQESEwoLZGVzY3JpcHRpb24YBSABKAlCBwoFX2Zyb21CBQoDX3RvIk8KE1JlY292ZXJHcm91cFJlcXVlc3QSDQoFZ3JvdXAYASABKA0SEQoEZnJvbRgCIAEoDUgAiAEBEg0KBWVtcHR5GAMgASgIQgcKBV9mcm9tIpwBChRSZWNvdmVyR3JvdXBSZXNwb25zZRINCgVncm91cBgBIAEoDRIRCglyZWNvdmVyZWQYAiABKAgSLwoJc3Vydml2b3JzGAMgAygLMhwua3F1ZXVleS52MS5TdXJ2aXZpbmdSZXBsaWNhEhIKCmxvc3Rfbm9kZXMYBCADKA0SDQoFbm9kZXMYBSADKA0SDgoGcXVldWVzGAYgAygJIj0KEFN1cnZpdmluZ1JlcGxpY2ESDAoEbm9kZRgBIAEoDRIMCgR0ZXJtGAIgASgEEg0KBWVudHJ5GAMgASgEIo4CCg5LZXlEZXNjcmlwdGlvbhIKCgJpZBgBIAEoCRINCgVhbGxvdxgCIAMoCRIqCgZsaW1pdHMYAyABKAsyFS5rcXVldWV5LnYxLktleUxpbWl0c0gAiAEBEhIKCmNyZWF0ZWRfYXQYBCABKAkSEgoKY3JlYXRlZF9ieRgFIAEoCRIXCgpyb3RhdGVkX2F0GAYgASgJSAGIAQESHQoQb2xkX3NlY3JldF91bnRpbBgHIAEoCUgCiAEBEhcKCmV4cGlyZXNfYXQYCCABKAlIA4gBAUIJCgdfbGltaXRzQg0KC19yb3RhdGVkX2F0QhMKEV9vbGRfc2VjcmV0X3VudGlsQg0KC19leHBpcmVzX2F0Ir0BCglLZXlMaW1pdHMSHQoQY2FsbHNfcGVyX3NlY29uZBgBIAEoBEgAiAEBEh0KEGJ5dGVzX3Blcl9zZWNvbmQYAiABKARIAYgBARIYCgtjb25uZWN0aW9ucxgDIAEoBEgCiAEBEhMKBnF1ZXVlcxgEIAEoBEgDiAEBQhMKEV9jYWxsc19wZXJfc2Vjb25kQhMKEV9ieXRlc19wZXJfc2Vjb25kQg4KDF9jb25uZWN0aW9uc0IJCgdfcXVldWVzIi8KD0xpc3RLZXlzUmVxdWVzdBINCgVhZnRlchgBIAEoCRINCgVsaW1pdBgCIAEoDSJyChBMaXN0S2V5c1Jlc3BvbnNlEigKBGtleXMYASADKAsyGi5rcXVldWV5LnYxLktleURlc2NyaXB0aW9uEhcKCm5leHRfYWZ0ZXIYAiABKAlIAIgBARIMCgRhdXRoGAMgASgJQg0KC19uZXh0X2FmdGVyIhsKDUdldEtleVJlcXVlc3QSCgoCaWQYASABKAkiRwoOR2V0S2V5UmVzcG9uc2USJwoDa2V5GAEgASgLMhoua3F1ZXVleS52MS5LZXlEZXNjcmlwdGlvbhIMCgRhdXRoGAIgASgJIpIBChBDcmVhdGVLZXlSZXF1ZXN0EgoKAmlkGAEgASgJEg0KBWFsbG93GAIgAygJEioKBmxpbWl0cxgDIAEoCzIVLmtxdWV1ZXkudjEuS2V5TGltaXRzSACIAQESGgoNZXhwaXJlc19pbl9tcxgEIAEoBEgBiAEBQgkKB19saW1pdHNCEAoOX2V4cGlyZXNfaW5fbXMiagoRS2V5U2VjcmV0UmVzcG9uc2USJwoDa2V5GAEgASgLMhoua3F1ZXVleS52MS5LZXlEZXNjcmlwdGlvbhIOCgZzZWNyZXQYAiABKAkSDgoGc2VhbGVkGAMgASgIEgwKBGF1dGgYBCABKAkiVAoQVXBkYXRlS2V5UmVxdWVzdBIKCgJpZBgBIAEoCRINCgVhbGxvdxgCIAMoCRIlCgZsaW1pdHMYAyABKAsyFS5rcXVldWV5LnYxLktleUxpbWl0cyJIChBSb3RhdGVLZXlSZXF1ZXN0EgoKAmlkGAEgASgJEhgKC2tlZXBfb2xkX21zGAIgASgESACIAQFCDgoMX2tlZXBfb2xkX21zIh4KEFJldm9rZUtleVJlcXVlc3QSCgoCaWQYASABKAkiIQoRUmV2b2tlS2V5UmVzcG9uc2USDAoEYXV0aBgBIAEoCSITChFSZXNlYWxLZXlzUmVxdWVzdCI0ChJSZXNlYWxLZXlzUmVzcG9uc2USEAoIcmVzZWFsZWQYASABKA0SDAoEYXV0aBgCIAEoCSJCChRTZWN1cmVDbHVzdGVyUmVxdWVzdBIKCgJpZBgBIAEoCRITCgZzZWNyZXQYAiABKAlIAIgBAUIJCgdfc2VjcmV0IjgKE1JlY29yZEJhY2t1cFJlcXVlc3QSDQoFcGxhY2UYASABKAkSEgoKbWFkZV9hdF9tcxgCIAEoBCIWChRSZWNvcmRCYWNrdXBSZXNwb25zZSIZChdMaXN0TG9zdE1lc3NhZ2VzUmVxdWVzdCJuChhMaXN0TG9zdE1lc3NhZ2VzUmVzcG9uc2USDQoFY291bnQYASABKA0SKQoIbWVzc2FnZXMYAiADKAsyFy5rcXVldWV5LnYxLkxvc3RNZXNzYWdlEhgKEHVuY2hlY2tlZF9ncm91cHMYAyADKA0iXgoLTG9zdE1lc3NhZ2USDQoFcXVldWUYASABKAkSEgoKbWVzc2FnZV9pZBgCIAEoCRINCgVlbnRyeRgDIAEoBBIOCgZvZmZzZXQYBCABKA0SDQoFZ3JvdXAYBSABKA0iYwoaRGlzY2FyZExvc3RNZXNzYWdlc1JlcXVlc3QSKQoIbWVzc2FnZXMYASADKAsyFy5rcXVldWV5LnYxLkxvc3RNZXNzYWdlEhEKBG5vZGUYAiABKA1IAIgBAUIHCgVfbm9kZSIdChtEaXNjYXJkTG9zdE1lc3NhZ2VzUmVzcG9uc2Uysg0KDEFkbWluU2VydmljZRJOCgtMaXN0TWVtYmVycxIeLmtxdWV1ZXkudjEuTGlzdE1lbWJlcnNSZXF1ZXN0Gh8ua3F1ZXVleS52MS5MaXN0TWVtYmVyc1Jlc3BvbnNlElEKDEludml0ZU1lbWJlchIfLmtxdWV1ZXkudjEuSW52aXRlTWVtYmVyUmVxdWVzdBogLmtxdWV1ZXkudjEuSW52aXRlTWVtYmVyUmVzcG9uc2USXQoQUmV2b2tlSW52aXRhdGlvbhIjLmtxdWV1ZXkudjEuUmV2b2tlSW52aXRhdGlvblJlcXVlc3QaJC5rcXVldWV5LnYxLlJldm9rZUludml0YXRpb25SZXNwb25zZRJRCgxSZW1vdmVNZW1iZXISHy5rcXVldWV5LnYxLlJlbW92ZU1lbWJlclJlcXVlc3QaIC5rcXVldWV5LnYxLlJlbW92ZU1lbWJlclJlc3BvbnNlEk4KC0RyYWluTWVtYmVyEh4ua3F1ZXVleS52MS5EcmFpbk1lbWJlclJlcXVlc3QaHy5rcXVldWV5LnYxLkRyYWluTWVtYmVyUmVzcG9uc2USYwoSVHJhbnNmZXJMZWFkZXJzaGlwEiUua3F1ZXVleS52MS5UcmFuc2ZlckxlYWRlcnNoaXBSZXF1ZXN0GiYua3F1ZXVleS52MS5UcmFuc2ZlckxlYWRlcnNoaXBSZXNwb25zZRJXCg5VcGdyYWRlQ2x1c3RlchIhLmtxdWV1ZXkudjEuVXBncmFkZUNsdXN0ZXJSZXF1ZXN0GiIua3F1ZXVleS52MS5VcGdyYWRlQ2x1c3RlclJlc3BvbnNlEj8KB0dldFBsYW4SGi5rcXVldWV5LnYxLkdldFBsYW5SZXF1ZXN0Ghgua3F1ZXVleS52MS5QbGFuUmVzcG9uc2USRQoKQ2hhbmdlUGxhbhIdLmtxdWV1ZXkudjEuQ2hhbmdlUGxhblJlcXVlc3QaGC5rcXVldWV5LnYxLlBsYW5SZXNwb25zZRJRCgxSZWNvdmVyR3JvdXASHy5rcXVldWV5LnYxLlJlY292ZXJHcm91cFJlcXVlc3QaIC5rcXVldWV5LnYxLlJlY292ZXJHcm91cFJlc3BvbnNlEkUKCExpc3RLZXlzEhsua3F1ZXVleS52MS5MaXN0S2V5c1JlcXVlc3QaHC5rcXVldWV5LnYxLkxpc3RLZXlzUmVzcG9uc2USPwoGR2V0S2V5Ehkua3F1ZXVleS52MS5HZXRLZXlSZXF1ZXN0Ghoua3F1ZXVleS52MS5HZXRLZXlSZXNwb25zZRJICglDcmVhdGVLZXkSHC5rcXVldWV5LnYxLkNyZWF0ZUtleVJlcXVlc3QaHS5rcXVldWV5LnYxLktleVNlY3JldFJlc3BvbnNlEkUKCVVwZGF0ZUtleRIcLmtxdWV1ZXkudjEuVXBkYXRlS2V5UmVxdWVzdBoaLmtxdWV1ZXkudjEuR2V0S2V5UmVzcG9uc2USSAoJUm90YXRlS2V5Ehwua3F1ZXVleS52MS5Sb3RhdGVLZXlSZXF1ZXN0Gh0ua3F1ZXVleS52MS5LZXlTZWNyZXRSZXNwb25zZRJICglSZXZva2VLZXkSHC5rcXVldWV5LnYxLlJldm9rZUtleVJlcXVlc3QaHS5rcXVldWV5LnYxLlJldm9rZUtleVJlc3BvbnNlEksKClJlc2VhbEtleXMSHS5rcXVldWV5LnYxLlJlc2VhbEtleXNSZXF1ZXN0Gh4ua3F1ZXVleS52MS5SZXNlYWxLZXlzUmVzcG9uc2USUAoNU2VjdXJlQ2x1c3RlchIgLmtxdWV1ZXkudjEuU2VjdXJlQ2x1c3RlclJlcXVlc3QaHS5rcXVldWV5LnYxLktleVNlY3JldFJlc3BvbnNlElEKDFJlY29yZEJhY2t1cBIfLmtxdWV1ZXkudjEuUmVjb3JkQmFja3VwUmVxdWVzdBogLmtxdWV1ZXkudjEuUmVjb3JkQmFja3VwUmVzcG9uc2USXQoQTGlzdExvc3RNZXNzYWdlcxIjLmtxdWV1ZXkudjEuTGlzdExvc3RNZXNzYWdlc1JlcXVlc3QaJC5rcXVldWV5LnYxLkxpc3RMb3N0TWVzc2FnZXNSZXNwb25zZRJmChNEaXNjYXJkTG9zdE1lc3NhZ2VzEiYua3F1ZXVleS52MS5EaXNjYXJkTG9zdE1lc3NhZ2VzUmVxdWVzdBonLmtxdWV1ZXkudjEuRGlzY2FyZExvc3RNZXNzYWdlc1Jlc3BvbnNlQhZaFGtxdWV1ZXkvdjE7a3F1ZXVleXYxYgZwcm90bzM");
+  fileDesc("ChZrcXVldWV5L3YxL2FkbWluLnByb3RvEgprcXVldWV5LnYxIhQKEkxpc3RNZW1iZXJzUmVxdWVzdCLIAQoTTGlzdE1lbWJlcnNSZXNwb25zZRIoCgVub2RlcxgBIAMoCzIZLmtxdWV1ZXkudjEuQ2x1c3Rlck1lbWJlchIvCgtpbnZpdGF0aW9ucxgCIAMoCzIaLmtxdWV1ZXkudjEuT3Blbkludml0YXRpb24SDQoFbGV2ZWwYAyABKA0SEQoEbmV4dBgEIAEoDUgAiAEBEg8KB21pc3NpbmcYBSADKA0SEQoEcmlzaxgGIAEoCUgBiAEBQgcKBV9uZXh0QgcKBV9yaXNrIpMBCg1DbHVzdGVyTWVtYmVyEgoKAmlkGAEgASgNEgwKBHJvbGUYAiABKAkSFAoMcGVlcl9hZGRyZXNzGAMgASgJEhIKCmNsaWVudF91cmwYBCABKAkSDwoHaGVhbHRoeRgFIAEoCBIPCgdkcmFpbmVkGAYgASgIEgwKBHpvbmUYByABKAkSDgoGYmVoaW5kGAggASgEInsKDk9wZW5JbnZpdGF0aW9uEgwKBG5vZGUYASABKA0SFQoIcmVwbGFjZXMYAiABKA1IAIgBARIPCgdlbmRzX21zGAMgASgEEhcKCmNyZWF0ZWRfYnkYBCABKAlIAYgBAUILCglfcmVwbGFjZXNCDQoLX2NyZWF0ZWRfYnkiXQoTSW52aXRlTWVtYmVyUmVxdWVzdBIVCghyZXBsYWNlcxgBIAEoDUgAiAEBEhUKCGxhc3RzX21zGAIgASgESAGIAQFCCwoJX3JlcGxhY2VzQgsKCV9sYXN0c19tcyJWChRJbnZpdGVNZW1iZXJSZXNwb25zZRINCgV0b2tlbhgBIAEoCRIPCgdub2RlX2lkGAIgASgNEg8KB2VuZHNfbXMYAyABKAQSDQoFZmxhZ3MYBCADKAkiJwoXUmV2b2tlSW52aXRhdGlvblJlcXVlc3QSDAoEbm9kZRgBIAEoDSIaChhSZXZva2VJbnZpdGF0aW9uUmVzcG9uc2UiNAoTUmVtb3ZlTWVtYmVyUmVxdWVzdBIMCgRub2RlGAEgASgNEg8KB2RyeV9ydW4YAiABKAgibgoUUmVtb3ZlTWVtYmVyUmVzcG9uc2USDAoEZG9lcxgBIAEoCRIUCgx2b3RlcnNfYWZ0ZXIYAiABKA0SFgoObWF5X2ZhaWxfYWZ0ZXIYAyABKA0SEQoEcmlzaxgEIAEoCUgAiAEBQgcKBV9yaXNrIjAKEkRyYWluTWVtYmVyUmVxdWVzdBIMCgRub2RlGAEgASgNEgwKBHVuZG8YAiABKAgiFQoTRHJhaW5NZW1iZXJSZXNwb25zZSIpChlUcmFuc2ZlckxlYWRlcnNoaXBSZXF1ZXN0EgwKBG5vZGUYASABKA0iHAoaVHJhbnNmZXJMZWFkZXJzaGlwUmVzcG9uc2UiFwoVVXBncmFkZUNsdXN0ZXJSZXF1ZXN0IicKFlVwZ3JhZGVDbHVzdGVyUmVzcG9uc2USDQoFbGV2ZWwYASABKA0iEAoOR2V0UGxhblJlcXVlc3QiWQoRQ2hhbmdlUGxhblJlcXVlc3QSFAoHc3RvcHBlZBgBIAEoCEgAiAEBEhUKCHJlcGxpY2FzGAIgASgNSAGIAQFCCgoIX3N0b3BwZWRCCwoJX3JlcGxpY2FzIoICCgxQbGFuUmVzcG9uc2USEgoKaGFzX2dyb3VwcxgBIAEoCBIQCghyZXBsaWNhcxgCIAEoDRIPCgdzdG9wcGVkGAMgASgIEiUKB3J1bm5pbmcYBCADKAsyFC5rcXVldWV5LnYxLlBsYW5TdGVwEiIKBG5leHQYBSADKAsyFC5rcXVldWV5LnYxLlBsYW5TdGVwEiIKBGRvd24YBiADKAsyFC5rcXVldWV5LnYxLkRvd25Ob2RlEiMKBWxhdGVyGAcgAygLMhQua3F1ZXVleS52MS5QbGFuU3RlcBInCgdsZWFkZXJzGAggAygLMhYua3F1ZXVleS52MS5Ob2RlUXVldWVzIioKCk5vZGVRdWV1ZXMSDAoEbm9kZRgBIAEoDRIOCgZxdWV1ZXMYAiABKA0iQQoIRG93bk5vZGUSDAoEbm9kZRgBIAEoDRISCgpkZWFkX2luX21zGAIgASgNEhMKC2Rlc2NyaXB0aW9uGAMgASgJInAKCFBsYW5TdGVwEgwKBGtpbmQYASABKAkSDQoFZ3JvdXAYAiABKA0SEQoEZnJvbRgDIAEoDUgAiAEBEg8KAnRvGAQgASgNSAGIAQESEwoLZGVzY3JpcHRpb24YBSABKAlCBwoFX2Zyb21CBQoDX3RvIk8KE1JlY292ZXJHcm91cFJlcXVlc3QSDQoFZ3JvdXAYASABKA0SEQoEZnJvbRgCIAEoDUgAiAEBEg0KBWVtcHR5GAMgASgIQgcKBV9mcm9tItEBChRSZWNvdmVyR3JvdXBSZXNwb25zZRINCgVncm91cBgBIAEoDRIRCglyZWNvdmVyZWQYAiABKAgSLwoJc3Vydml2b3JzGAMgAygLMhwua3F1ZXVleS52MS5TdXJ2aXZpbmdSZXBsaWNhEhIKCmxvc3Rfbm9kZXMYBCADKA0SDQoFbm9kZXMYBSADKA0SDgoGcXVldWVzGAYgAygJEjMKD3dhaXRpbmdfcGFyZW50cxgHIAEoCzIaLmtxdWV1ZXkudjEuV2FpdGluZ1BhcmVudHMiXAoOV2FpdGluZ1BhcmVudHMSEgoFY291bnQYASABKA1IAIgBARIsCgVmaXJzdBgCIAMoCzIdLmtxdWV1ZXkudjEuV2FpdGluZ1BhcmVudE5hbWVCCAoGX2NvdW50IjYKEVdhaXRpbmdQYXJlbnROYW1lEg0KBXF1ZXVlGAEgASgJEhIKCm1lc3NhZ2VfaWQYAiABKAkiPQoQU3Vydml2aW5nUmVwbGljYRIMCgRub2RlGAEgASgNEgwKBHRlcm0YAiABKAQSDQoFZW50cnkYAyABKAQijgIKDktleURlc2NyaXB0aW9uEgoKAmlkGAEgASgJEg0KBWFsbG93GAIgAygJEioKBmxpbWl0cxgDIAEoCzIVLmtxdWV1ZXkudjEuS2V5TGltaXRzSACIAQESEgoKY3JlYXRlZF9hdBgEIAEoCRISCgpjcmVhdGVkX2J5GAUgASgJEhcKCnJvdGF0ZWRfYXQYBiABKAlIAYgBARIdChBvbGRfc2VjcmV0X3VudGlsGAcgASgJSAKIAQESFwoKZXhwaXJlc19hdBgIIAEoCUgDiAEBQgkKB19saW1pdHNCDQoLX3JvdGF0ZWRfYXRCEwoRX29sZF9zZWNyZXRfdW50aWxCDQoLX2V4cGlyZXNfYXQivQEKCUtleUxpbWl0cxIdChBjYWxsc19wZXJfc2Vjb25kGAEgASgESACIAQESHQoQYnl0ZXNfcGVyX3NlY29uZBgCIAEoBEgBiAEBEhgKC2Nvbm5lY3Rpb25zGAMgASgESAKIAQESEwoGcXVldWVzGAQgASgESAOIAQFCEwoRX2NhbGxzX3Blcl9zZWNvbmRCEwoRX2J5dGVzX3Blcl9zZWNvbmRCDgoMX2Nvbm5lY3Rpb25zQgkKB19xdWV1ZXMiLwoPTGlzdEtleXNSZXF1ZXN0Eg0KBWFmdGVyGAEgASgJEg0KBWxpbWl0GAIgASgNInIKEExpc3RLZXlzUmVzcG9uc2USKAoEa2V5cxgBIAMoCzIaLmtxdWV1ZXkudjEuS2V5RGVzY3JpcHRpb24SFwoKbmV4dF9hZnRlchgCIAEoCUgAiAEBEgwKBGF1dGgYAyABKAlCDQoLX25leHRfYWZ0ZXIiGwoNR2V0S2V5UmVxdWVzdBIKCgJpZBgBIAEoCSJHCg5HZXRLZXlSZXNwb25zZRInCgNrZXkYASABKAsyGi5rcXVldWV5LnYxLktleURlc2NyaXB0aW9uEgwKBGF1dGgYAiABKAkikgEKEENyZWF0ZUtleVJlcXVlc3QSCgoCaWQYASABKAkSDQoFYWxsb3cYAiADKAkSKgoGbGltaXRzGAMgASgLMhUua3F1ZXVleS52MS5LZXlMaW1pdHNIAIgBARIaCg1leHBpcmVzX2luX21zGAQgASgESAGIAQFCCQoHX2xpbWl0c0IQCg5fZXhwaXJlc19pbl9tcyJqChFLZXlTZWNyZXRSZXNwb25zZRInCgNrZXkYASABKAsyGi5rcXVldWV5LnYxLktleURlc2NyaXB0aW9uEg4KBnNlY3JldBgCIAEoCRIOCgZzZWFsZWQYAyABKAgSDAoEYXV0aBgEIAEoCSJUChBVcGRhdGVLZXlSZXF1ZXN0EgoKAmlkGAEgASgJEg0KBWFsbG93GAIgAygJEiUKBmxpbWl0cxgDIAEoCzIVLmtxdWV1ZXkudjEuS2V5TGltaXRzIkgKEFJvdGF0ZUtleVJlcXVlc3QSCgoCaWQYASABKAkSGAoLa2VlcF9vbGRfbXMYAiABKARIAIgBAUIOCgxfa2VlcF9vbGRfbXMiHgoQUmV2b2tlS2V5UmVxdWVzdBIKCgJpZBgBIAEoCSIhChFSZXZva2VLZXlSZXNwb25zZRIMCgRhdXRoGAEgASgJIhMKEVJlc2VhbEtleXNSZXF1ZXN0IjQKElJlc2VhbEtleXNSZXNwb25zZRIQCghyZXNlYWxlZBgBIAEoDRIMCgRhdXRoGAIgASgJIkIKFFNlY3VyZUNsdXN0ZXJSZXF1ZXN0EgoKAmlkGAEgASgJEhMKBnNlY3JldBgCIAEoCUgAiAEBQgkKB19zZWNyZXQiOAoTUmVjb3JkQmFja3VwUmVxdWVzdBINCgVwbGFjZRgBIAEoCRISCgptYWRlX2F0X21zGAIgASgEIhYKFFJlY29yZEJhY2t1cFJlc3BvbnNlIhkKF0xpc3RMb3N0TWVzc2FnZXNSZXF1ZXN0Im4KGExpc3RMb3N0TWVzc2FnZXNSZXNwb25zZRINCgVjb3VudBgBIAEoDRIpCghtZXNzYWdlcxgCIAMoCzIXLmtxdWV1ZXkudjEuTG9zdE1lc3NhZ2USGAoQdW5jaGVja2VkX2dyb3VwcxgDIAMoDSJeCgtMb3N0TWVzc2FnZRINCgVxdWV1ZRgBIAEoCRISCgptZXNzYWdlX2lkGAIgASgJEg0KBWVudHJ5GAMgASgEEg4KBm9mZnNldBgEIAEoDRINCgVncm91cBgFIAEoDSJjChpEaXNjYXJkTG9zdE1lc3NhZ2VzUmVxdWVzdBIpCghtZXNzYWdlcxgBIAMoCzIXLmtxdWV1ZXkudjEuTG9zdE1lc3NhZ2USEQoEbm9kZRgCIAEoDUgAiAEBQgcKBV9ub2RlIh0KG0Rpc2NhcmRMb3N0TWVzc2FnZXNSZXNwb25zZTKyDQoMQWRtaW5TZXJ2aWNlEk4KC0xpc3RNZW1iZXJzEh4ua3F1ZXVleS52MS5MaXN0TWVtYmVyc1JlcXVlc3QaHy5rcXVldWV5LnYxLkxpc3RNZW1iZXJzUmVzcG9uc2USUQoMSW52aXRlTWVtYmVyEh8ua3F1ZXVleS52MS5JbnZpdGVNZW1iZXJSZXF1ZXN0GiAua3F1ZXVleS52MS5JbnZpdGVNZW1iZXJSZXNwb25zZRJdChBSZXZva2VJbnZpdGF0aW9uEiMua3F1ZXVleS52MS5SZXZva2VJbnZpdGF0aW9uUmVxdWVzdBokLmtxdWV1ZXkudjEuUmV2b2tlSW52aXRhdGlvblJlc3BvbnNlElEKDFJlbW92ZU1lbWJlchIfLmtxdWV1ZXkudjEuUmVtb3ZlTWVtYmVyUmVxdWVzdBogLmtxdWV1ZXkudjEuUmVtb3ZlTWVtYmVyUmVzcG9uc2USTgoLRHJhaW5NZW1iZXISHi5rcXVldWV5LnYxLkRyYWluTWVtYmVyUmVxdWVzdBofLmtxdWV1ZXkudjEuRHJhaW5NZW1iZXJSZXNwb25zZRJjChJUcmFuc2ZlckxlYWRlcnNoaXASJS5rcXVldWV5LnYxLlRyYW5zZmVyTGVhZGVyc2hpcFJlcXVlc3QaJi5rcXVldWV5LnYxLlRyYW5zZmVyTGVhZGVyc2hpcFJlc3BvbnNlElcKDlVwZ3JhZGVDbHVzdGVyEiEua3F1ZXVleS52MS5VcGdyYWRlQ2x1c3RlclJlcXVlc3QaIi5rcXVldWV5LnYxLlVwZ3JhZGVDbHVzdGVyUmVzcG9uc2USPwoHR2V0UGxhbhIaLmtxdWV1ZXkudjEuR2V0UGxhblJlcXVlc3QaGC5rcXVldWV5LnYxLlBsYW5SZXNwb25zZRJFCgpDaGFuZ2VQbGFuEh0ua3F1ZXVleS52MS5DaGFuZ2VQbGFuUmVxdWVzdBoYLmtxdWV1ZXkudjEuUGxhblJlc3BvbnNlElEKDFJlY292ZXJHcm91cBIfLmtxdWV1ZXkudjEuUmVjb3Zlckdyb3VwUmVxdWVzdBogLmtxdWV1ZXkudjEuUmVjb3Zlckdyb3VwUmVzcG9uc2USRQoITGlzdEtleXMSGy5rcXVldWV5LnYxLkxpc3RLZXlzUmVxdWVzdBocLmtxdWV1ZXkudjEuTGlzdEtleXNSZXNwb25zZRI/CgZHZXRLZXkSGS5rcXVldWV5LnYxLkdldEtleVJlcXVlc3QaGi5rcXVldWV5LnYxLkdldEtleVJlc3BvbnNlEkgKCUNyZWF0ZUtleRIcLmtxdWV1ZXkudjEuQ3JlYXRlS2V5UmVxdWVzdBodLmtxdWV1ZXkudjEuS2V5U2VjcmV0UmVzcG9uc2USRQoJVXBkYXRlS2V5Ehwua3F1ZXVleS52MS5VcGRhdGVLZXlSZXF1ZXN0Ghoua3F1ZXVleS52MS5HZXRLZXlSZXNwb25zZRJICglSb3RhdGVLZXkSHC5rcXVldWV5LnYxLlJvdGF0ZUtleVJlcXVlc3QaHS5rcXVldWV5LnYxLktleVNlY3JldFJlc3BvbnNlEkgKCVJldm9rZUtleRIcLmtxdWV1ZXkudjEuUmV2b2tlS2V5UmVxdWVzdBodLmtxdWV1ZXkudjEuUmV2b2tlS2V5UmVzcG9uc2USSwoKUmVzZWFsS2V5cxIdLmtxdWV1ZXkudjEuUmVzZWFsS2V5c1JlcXVlc3QaHi5rcXVldWV5LnYxLlJlc2VhbEtleXNSZXNwb25zZRJQCg1TZWN1cmVDbHVzdGVyEiAua3F1ZXVleS52MS5TZWN1cmVDbHVzdGVyUmVxdWVzdBodLmtxdWV1ZXkudjEuS2V5U2VjcmV0UmVzcG9uc2USUQoMUmVjb3JkQmFja3VwEh8ua3F1ZXVleS52MS5SZWNvcmRCYWNrdXBSZXF1ZXN0GiAua3F1ZXVleS52MS5SZWNvcmRCYWNrdXBSZXNwb25zZRJdChBMaXN0TG9zdE1lc3NhZ2VzEiMua3F1ZXVleS52MS5MaXN0TG9zdE1lc3NhZ2VzUmVxdWVzdBokLmtxdWV1ZXkudjEuTGlzdExvc3RNZXNzYWdlc1Jlc3BvbnNlEmYKE0Rpc2NhcmRMb3N0TWVzc2FnZXMSJi5rcXVldWV5LnYxLkRpc2NhcmRMb3N0TWVzc2FnZXNSZXF1ZXN0Gicua3F1ZXVleS52MS5EaXNjYXJkTG9zdE1lc3NhZ2VzUmVzcG9uc2VCFloUa3F1ZXVleS92MTtrcXVldWV5djFiBnByb3RvMw");
 
 /**
  * @generated from message kqueuey.v1.ListMembersRequest
@@ -553,6 +553,11 @@ export type RecoverGroupResponse = Message<"kqueuey.v1.RecoverGroupResponse"> & 
    * The names of the group's queues.
    */
   queues: string[];
+
+  /**
+   * Set after a recovery at feature level 11 or above, unless no parent was waiting.
+   */
+  waitingParents?: WaitingParents | undefined;
 };
 
 /**
@@ -561,6 +566,46 @@ export type RecoverGroupResponse = Message<"kqueuey.v1.RecoverGroupResponse"> & 
  */
 export const RecoverGroupResponseSchema: GenMessage<RecoverGroupResponse> = /*@__PURE__*/
   messageDesc(file_kqueuey_v1_admin, 23);
+
+/**
+ * The parents that were waiting at a recovery. They may have lost places that the handlers of their children had added.
+ *
+ * @generated from message kqueuey.v1.WaitingParents
+ */
+export type WaitingParents = Message<"kqueuey.v1.WaitingParents"> & {
+  /**
+   * Absent if the parents could not be read.
+   */
+  count?: number | undefined;
+
+  /**
+   * At most 100 of them.
+   */
+  first: WaitingParentName[];
+};
+
+/**
+ * Describes the message kqueuey.v1.WaitingParents.
+ * Use `create(WaitingParentsSchema)` to create a new message.
+ */
+export const WaitingParentsSchema: GenMessage<WaitingParents> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_admin, 24);
+
+/**
+ * @generated from message kqueuey.v1.WaitingParentName
+ */
+export type WaitingParentName = Message<"kqueuey.v1.WaitingParentName"> & {
+  queue: string;
+
+  messageId: string;
+};
+
+/**
+ * Describes the message kqueuey.v1.WaitingParentName.
+ * Use `create(WaitingParentNameSchema)` to create a new message.
+ */
+export const WaitingParentNameSchema: GenMessage<WaitingParentName> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_admin, 25);
 
 /**
  * A replica and the position of its last log entry.
@@ -580,7 +625,7 @@ export type SurvivingReplica = Message<"kqueuey.v1.SurvivingReplica"> & {
  * Use `create(SurvivingReplicaSchema)` to create a new message.
  */
 export const SurvivingReplicaSchema: GenMessage<SurvivingReplica> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 24);
+  messageDesc(file_kqueuey_v1_admin, 26);
 
 /**
  * An access key without its secret. Times are in RFC 3339 format.
@@ -619,7 +664,7 @@ export type KeyDescription = Message<"kqueuey.v1.KeyDescription"> & {
  * Use `create(KeyDescriptionSchema)` to create a new message.
  */
 export const KeyDescriptionSchema: GenMessage<KeyDescription> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 25);
+  messageDesc(file_kqueuey_v1_admin, 27);
 
 /**
  * The limits of an access key. The first three apply per node. An absent limit does not apply.
@@ -641,7 +686,7 @@ export type KeyLimits = Message<"kqueuey.v1.KeyLimits"> & {
  * Use `create(KeyLimitsSchema)` to create a new message.
  */
 export const KeyLimitsSchema: GenMessage<KeyLimits> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 26);
+  messageDesc(file_kqueuey_v1_admin, 28);
 
 /**
  * @generated from message kqueuey.v1.ListKeysRequest
@@ -663,7 +708,7 @@ export type ListKeysRequest = Message<"kqueuey.v1.ListKeysRequest"> & {
  * Use `create(ListKeysRequestSchema)` to create a new message.
  */
 export const ListKeysRequestSchema: GenMessage<ListKeysRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 27);
+  messageDesc(file_kqueuey_v1_admin, 29);
 
 /**
  * @generated from message kqueuey.v1.ListKeysResponse
@@ -687,7 +732,7 @@ export type ListKeysResponse = Message<"kqueuey.v1.ListKeysResponse"> & {
  * Use `create(ListKeysResponseSchema)` to create a new message.
  */
 export const ListKeysResponseSchema: GenMessage<ListKeysResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 28);
+  messageDesc(file_kqueuey_v1_admin, 30);
 
 /**
  * @generated from message kqueuey.v1.GetKeyRequest
@@ -701,7 +746,7 @@ export type GetKeyRequest = Message<"kqueuey.v1.GetKeyRequest"> & {
  * Use `create(GetKeyRequestSchema)` to create a new message.
  */
 export const GetKeyRequestSchema: GenMessage<GetKeyRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 29);
+  messageDesc(file_kqueuey_v1_admin, 31);
 
 /**
  * @generated from message kqueuey.v1.GetKeyResponse
@@ -717,7 +762,7 @@ export type GetKeyResponse = Message<"kqueuey.v1.GetKeyResponse"> & {
  * Use `create(GetKeyResponseSchema)` to create a new message.
  */
 export const GetKeyResponseSchema: GenMessage<GetKeyResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 30);
+  messageDesc(file_kqueuey_v1_admin, 32);
 
 /**
  * @generated from message kqueuey.v1.CreateKeyRequest
@@ -743,7 +788,7 @@ export type CreateKeyRequest = Message<"kqueuey.v1.CreateKeyRequest"> & {
  * Use `create(CreateKeyRequestSchema)` to create a new message.
  */
 export const CreateKeyRequestSchema: GenMessage<CreateKeyRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 31);
+  messageDesc(file_kqueuey_v1_admin, 33);
 
 /**
  * @generated from message kqueuey.v1.KeySecretResponse
@@ -766,7 +811,7 @@ export type KeySecretResponse = Message<"kqueuey.v1.KeySecretResponse"> & {
  * Use `create(KeySecretResponseSchema)` to create a new message.
  */
 export const KeySecretResponseSchema: GenMessage<KeySecretResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 32);
+  messageDesc(file_kqueuey_v1_admin, 34);
 
 /**
  * @generated from message kqueuey.v1.UpdateKeyRequest
@@ -790,7 +835,7 @@ export type UpdateKeyRequest = Message<"kqueuey.v1.UpdateKeyRequest"> & {
  * Use `create(UpdateKeyRequestSchema)` to create a new message.
  */
 export const UpdateKeyRequestSchema: GenMessage<UpdateKeyRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 33);
+  messageDesc(file_kqueuey_v1_admin, 35);
 
 /**
  * @generated from message kqueuey.v1.RotateKeyRequest
@@ -809,7 +854,7 @@ export type RotateKeyRequest = Message<"kqueuey.v1.RotateKeyRequest"> & {
  * Use `create(RotateKeyRequestSchema)` to create a new message.
  */
 export const RotateKeyRequestSchema: GenMessage<RotateKeyRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 34);
+  messageDesc(file_kqueuey_v1_admin, 36);
 
 /**
  * @generated from message kqueuey.v1.RevokeKeyRequest
@@ -823,7 +868,7 @@ export type RevokeKeyRequest = Message<"kqueuey.v1.RevokeKeyRequest"> & {
  * Use `create(RevokeKeyRequestSchema)` to create a new message.
  */
 export const RevokeKeyRequestSchema: GenMessage<RevokeKeyRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 35);
+  messageDesc(file_kqueuey_v1_admin, 37);
 
 /**
  * @generated from message kqueuey.v1.RevokeKeyResponse
@@ -837,7 +882,7 @@ export type RevokeKeyResponse = Message<"kqueuey.v1.RevokeKeyResponse"> & {
  * Use `create(RevokeKeyResponseSchema)` to create a new message.
  */
 export const RevokeKeyResponseSchema: GenMessage<RevokeKeyResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 36);
+  messageDesc(file_kqueuey_v1_admin, 38);
 
 /**
  * @generated from message kqueuey.v1.ResealKeysRequest
@@ -850,7 +895,7 @@ export type ResealKeysRequest = Message<"kqueuey.v1.ResealKeysRequest"> & {
  * Use `create(ResealKeysRequestSchema)` to create a new message.
  */
 export const ResealKeysRequestSchema: GenMessage<ResealKeysRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 37);
+  messageDesc(file_kqueuey_v1_admin, 39);
 
 /**
  * @generated from message kqueuey.v1.ResealKeysResponse
@@ -869,7 +914,7 @@ export type ResealKeysResponse = Message<"kqueuey.v1.ResealKeysResponse"> & {
  * Use `create(ResealKeysResponseSchema)` to create a new message.
  */
 export const ResealKeysResponseSchema: GenMessage<ResealKeysResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 38);
+  messageDesc(file_kqueuey_v1_admin, 40);
 
 /**
  * @generated from message kqueuey.v1.SecureClusterRequest
@@ -892,7 +937,7 @@ export type SecureClusterRequest = Message<"kqueuey.v1.SecureClusterRequest"> & 
  * Use `create(SecureClusterRequestSchema)` to create a new message.
  */
 export const SecureClusterRequestSchema: GenMessage<SecureClusterRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 39);
+  messageDesc(file_kqueuey_v1_admin, 41);
 
 /**
  * @generated from message kqueuey.v1.RecordBackupRequest
@@ -914,7 +959,7 @@ export type RecordBackupRequest = Message<"kqueuey.v1.RecordBackupRequest"> & {
  * Use `create(RecordBackupRequestSchema)` to create a new message.
  */
 export const RecordBackupRequestSchema: GenMessage<RecordBackupRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 40);
+  messageDesc(file_kqueuey_v1_admin, 42);
 
 /**
  * @generated from message kqueuey.v1.RecordBackupResponse
@@ -927,7 +972,7 @@ export type RecordBackupResponse = Message<"kqueuey.v1.RecordBackupResponse"> & 
  * Use `create(RecordBackupResponseSchema)` to create a new message.
  */
 export const RecordBackupResponseSchema: GenMessage<RecordBackupResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 41);
+  messageDesc(file_kqueuey_v1_admin, 43);
 
 /**
  * @generated from message kqueuey.v1.ListLostMessagesRequest
@@ -940,7 +985,7 @@ export type ListLostMessagesRequest = Message<"kqueuey.v1.ListLostMessagesReques
  * Use `create(ListLostMessagesRequestSchema)` to create a new message.
  */
 export const ListLostMessagesRequestSchema: GenMessage<ListLostMessagesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 42);
+  messageDesc(file_kqueuey_v1_admin, 44);
 
 /**
  * @generated from message kqueuey.v1.ListLostMessagesResponse
@@ -967,7 +1012,7 @@ export type ListLostMessagesResponse = Message<"kqueuey.v1.ListLostMessagesRespo
  * Use `create(ListLostMessagesResponseSchema)` to create a new message.
  */
 export const ListLostMessagesResponseSchema: GenMessage<ListLostMessagesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 43);
+  messageDesc(file_kqueuey_v1_admin, 45);
 
 /**
  * @generated from message kqueuey.v1.LostMessage
@@ -995,7 +1040,7 @@ export type LostMessage = Message<"kqueuey.v1.LostMessage"> & {
  * Use `create(LostMessageSchema)` to create a new message.
  */
 export const LostMessageSchema: GenMessage<LostMessage> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 44);
+  messageDesc(file_kqueuey_v1_admin, 46);
 
 /**
  * @generated from message kqueuey.v1.DiscardLostMessagesRequest
@@ -1018,7 +1063,7 @@ export type DiscardLostMessagesRequest = Message<"kqueuey.v1.DiscardLostMessages
  * Use `create(DiscardLostMessagesRequestSchema)` to create a new message.
  */
 export const DiscardLostMessagesRequestSchema: GenMessage<DiscardLostMessagesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 45);
+  messageDesc(file_kqueuey_v1_admin, 47);
 
 /**
  * @generated from message kqueuey.v1.DiscardLostMessagesResponse
@@ -1031,7 +1076,7 @@ export type DiscardLostMessagesResponse = Message<"kqueuey.v1.DiscardLostMessage
  * Use `create(DiscardLostMessagesResponseSchema)` to create a new message.
  */
 export const DiscardLostMessagesResponseSchema: GenMessage<DiscardLostMessagesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_admin, 46);
+  messageDesc(file_kqueuey_v1_admin, 48);
 
 /**
  * Administers members, access keys, backups and lost messages. Every method requires the right `admin`. Any node accepts
