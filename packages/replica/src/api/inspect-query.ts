@@ -8,6 +8,8 @@ import type {
   FollowQuery,
   GroupBacklog,
   GroupCandidate,
+  HolderPage,
+  HolderQuery,
   JobStanding,
   MessageView,
   ParentList,
@@ -125,6 +127,8 @@ export type InspectQuery =
       readonly kind: "fates";
       readonly queueId: QueueId;
     }
+  /** Finds the messages that hold places in parents. It needs feature level 11. */
+  | ({ readonly kind: "placeHolders" } & HolderQuery)
   /** Reads the job that a receipt names. It needs feature level 11, because a leader of 2.0.0 cannot decode it. */
   | ({ readonly kind: "jobStanding"; readonly token: number } & StoredMessage)
   | {
@@ -371,6 +375,7 @@ export type InspectResult =
   /** The list is undefined if the leader has not applied a recovery since it started. */
   | { readonly kind: "recoveredParents"; readonly parents: ParentList | undefined }
   | { readonly kind: "fates"; readonly fates: string }
+  | ({ readonly kind: "placeHolders" } & HolderPage)
   | { readonly kind: "jobStanding"; readonly standing: JobStanding }
   // The queries `cancelled`, `keyed` and `slot` have this result too.
   | {

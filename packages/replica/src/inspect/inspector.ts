@@ -154,6 +154,7 @@ export class Inspector {
       case "fates":
       case "groupBacklogs":
       case "jobStanding":
+      case "placeHolders":
       case "recoveredParents":
         respond(this.#readView(query));
         return;
@@ -175,12 +176,14 @@ export class Inspector {
   #readView(
     query: Extract<
       InspectQuery,
-      { kind: "fates" | "groupBacklogs" | "jobStanding" | "recoveredParents" }
+      { kind: "fates" | "groupBacklogs" | "jobStanding" | "recoveredParents" | "placeHolders" }
     >,
   ): InspectResult {
     const { partitions, messageGroups, leases, jobs } = this.#deps.machine();
     if (query.kind === "recoveredParents")
       return { kind: query.kind, parents: jobs.recoveredParents };
+    if (query.kind === "placeHolders")
+      return { kind: query.kind, ...this.#deps.machine().placeHolders(query) };
     const { kind, queueId } = query;
     if (kind === "fates") return { kind, fates: partitions.fates(queueId) };
     if (kind === "jobStanding")

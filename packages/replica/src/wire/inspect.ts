@@ -8,7 +8,9 @@ import {
   bool,
   copied,
   custom,
+  groupId,
   list,
+  mapped,
   nonZero,
   oneOf,
   optional,
@@ -24,7 +26,11 @@ import {
   zeroAs,
 } from "@kqueuey/base";
 import {
+  HOLDER_PARENTS_MAX,
+  type HolderCursor,
+  type HolderScope,
   PEEK_ORDERS,
+  type PlaceRange,
   queueId,
   RECORDED_SOURCE,
   SELECTED_SOURCES_MAX,
@@ -56,6 +62,22 @@ const TOPIC_SELECTION = struct<TopicSelection>({
   queueId: QUEUE_ID,
   subscriptions: list(u16, u48, SUBSCRIPTION_LIMITS.recordsPerTopic),
 });
+const SOURCES = optional(list(u16, RECORDED_SOURCE, SELECTED_SOURCES_MAX));
+const PLACE_RANGE = struct<PlaceRange>({
+  group: mapped(u16, groupId, (group: number) => group),
+  queueId: QUEUE_ID,
+  sequence: nonZero(u48, sequence),
+  from: u32,
+  end: u32,
+});
+const HOLDER_FIELDS = {
+  scope: union<HolderScope>({
+    places: [1, { ranges: list(u16, PLACE_RANGE, HOLDER_PARENTS_MAX) }],
+    queue: [2, { queueId: QUEUE_ID, before: optional(u48), sources: SOURCES }],
+  }),
+  listed: oneOf(["all", "parents"] as const),
+  from: struct<HolderCursor>({ queueId: u48, sequence: u48 }),
+};
 const PEEK_FIELDS = {
   queueId: QUEUE_ID,
   order: oneOf(PEEK_ORDERS),
@@ -88,11 +110,12 @@ export const INSPECT_QUERY: Codec<InspectQuery> = union<InspectQuery>({
     81,
     {
       before: u48,
-      sources: optional(list(u16, RECORDED_SOURCE, SELECTED_SOURCES_MAX)),
+      sources: SOURCES,
       groupKey: optional(GROUP_KEY),
       ...PEEK_FIELDS,
     },
   ],
+  placeHolders: [82, HOLDER_FIELDS],
   finished: [24, { queueId: QUEUE_ID, before: u53, limit: u16, id: optional(MESSAGE_ID) }],
   follow: [25, { queueId: QUEUE_ID, after: u53, limit: u16 }],
   ownerHistory: [27, {}],

@@ -4,6 +4,7 @@ import { equalBytes } from "@kqueuey/base";
 import type { FilterTerm } from "../../format/commands/cancel-matching.ts";
 import { keyOfSource } from "../../format/dead-letters/recorded-source.ts";
 import type { ParentAddress } from "../../format/fan-in/place.ts";
+import { CHILDREN_MAX } from "../../format/limits.ts";
 import { STATE } from "../../state/pages/page-layout.ts";
 import { sourceKeyOf } from "../../state/pages/source-tally.ts";
 import { findGroup, type QueuePage, type QueueState } from "../../state/queue.ts";
@@ -50,16 +51,25 @@ function matcherOfGroup(queue: QueueState, keyBytes: Uint8Array): Matcher | unde
   };
 }
 
+/** A parent, and optionally the indexes from `from` up to `end` to which a match is limited. */
+type SoughtParent = ParentAddress & { readonly from?: number; readonly end?: number };
+
 /** Returns a matcher for the messages that hold a place in one of the parents. It is valid in every queue. */
-export function matcherOfParents(parents: readonly ParentAddress[]): Matcher {
+export function matcherOfParents(parents: readonly SoughtParent[]): Matcher {
   // Looking up a number avoids building a key for every message that a scan examines.
-  const bySequence = new Map<number, ParentAddress[]>();
+  const bySequence = new Map<number, SoughtParent[]>();
   for (const parent of parents)
     bySequence.set(parent.sequence, [...(bySequence.get(parent.sequence) ?? []), parent]);
   return (page, position) => {
     const place = page.jobs?.options(position)?.place;
     if (place === undefined) return false;
     const candidates = bySequence.get(place.sequence) ?? [];
-    return candidates.some((each) => each.queueId === place.queueId && each.group === place.group);
+    return candidates.some(
+      ({ queueId, group, from = 0, end = CHILDREN_MAX }) =>
+        queueId === place.queueId &&
+        group === place.group &&
+        from <= place.index &&
+        place.index < end,
+    );
   };
 }

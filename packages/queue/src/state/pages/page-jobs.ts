@@ -7,6 +7,7 @@
  * A message can also get its record long after the send, for example when it fails. So that one such message does not
  * cost an array for the whole page, a few records without a time to live are kept in a map.
  */
+import { CHILDREN_MAX } from "../../format/limits.ts";
 import { type PackedAttempts, packedBytes } from "../../format/messages/failed-attempts.ts";
 import { hasFanIn, type Job } from "../../format/messages/job-record.ts";
 import { TimerColumn } from "../timers/timer-column.ts";
@@ -56,6 +57,9 @@ export class PageJobs {
   #costs: Uint32Array | undefined = undefined;
   /** The attempts of the messages that have any. A stored record has none. */
   #attempts: Map<number, PackedAttempts> | undefined = undefined;
+  /** Bounds of the ranks of the page's places. They only widen while it has any, so they may differ between replicas. */
+  #lowestPlace = 0;
+  #highestPlace = 0;
 
   constructor(firstSequence: number, size: number, isSparse = false) {
     this.#firstSequence = firstSequence;
@@ -75,6 +79,11 @@ export class PageJobs {
   /** Returns a message's record without its time to live, cost and attempts. Unlike `get`, it never allocates. */
   options(position: number): Omit<Job, "ttlMs" | "expiresAt" | "cost" | "attempts"> | undefined {
     return this.#records?.[position] ?? this.#mapped?.get(position);
+  }
+
+  /** Returns false if no message holds a place whose rank is from `lowest` to `highest`. */
+  mayHavePlaces(lowest: number, highest: number): boolean {
+    return this.places > 0 && this.#lowestPlace <= highest && lowest <= this.#highestPlace;
   }
 
   attempts(position: number): PackedAttempts {
@@ -171,7 +180,12 @@ export class PageJobs {
 
   #account(record: Job, sign: 1 | -1): void {
     this.count += sign;
-    if (record.place !== undefined) this.places += sign;
+    if (record.place !== undefined) {
+      const rank = rankOfPlace(record.place.sequence, record.place.index);
+      if (this.places === 0 || rank < this.#lowestPlace) this.#lowestPlace = rank;
+      if (this.places === 0 || rank > this.#highestPlace) this.#highestPlace = rank;
+      this.places += sign;
+    }
     if (!this.#shared.includes(record)) this.#recordBytes += sign * bytesOf(record);
   }
 
@@ -196,6 +210,11 @@ export class PageJobs {
     this.expiries ??= new TimerColumn(this.#firstSequence, this.#size);
     this.expiries.set(position, time);
   }
+}
+
+/** Orders places by their parent's sequence number, and then by index. Rounding may give neighbours the same rank. */
+export function rankOfPlace(parentSequence: number, index: number): number {
+  return parentSequence + index / CHILDREN_MAX;
 }
 
 /** Returns the memory of a text's characters. V8 uses two bytes for each unless all of them fit in one. */
