@@ -17,7 +17,7 @@ import {
   type QueueHolders,
   type QueueMachine,
 } from "@kqueuey/queue";
-import { type InspectQuery, METADATA_GROUP } from "@kqueuey/replica";
+import { type InspectQuery, type InspectResult, METADATA_GROUP } from "@kqueuey/replica";
 import type { CallContext } from "../call-context.ts";
 import { servedLevel } from "../calls/call-engine.ts";
 import { withDeadline } from "../calls/deadline.ts";
@@ -126,7 +126,7 @@ async function searchGroup(
     for (let from: HolderCursor | undefined = FIRST_HOLDER; from !== undefined; ) {
       if (context.signal.aborted) throw cancelled();
       const query: InspectQuery = { kind: "placeHolders", scope, listed, from };
-      const page = await withDeadline(calls.host, timeoutMs, (signal) =>
+      const page: InspectResult | undefined = await withDeadline(calls.host, timeoutMs, (signal) =>
         inspect(calls, { ...context, signal }, { group }, query),
       );
       if (page === undefined) return undefined;
