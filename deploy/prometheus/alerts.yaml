@@ -234,7 +234,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Queue {{ $labels.queue }} has parents that wait only for failed children, or have made no progress for a day."
-          description: "Find them with `kqueuey message peek {{ $labels.queue }} --state delayed`. Redrive their dead children, repeat a fan-out that is less than 24 hours old, or release or cancel the parents."
+          description: "Find them with `kqueuey message peek {{ $labels.queue }} --state delayed`. `kqueuey message children {{ $labels.queue }} ID` lists the unfinished children of one, and `--redrive` redrives the dead ones. `kqueuey message cancel --descendants` cancels the whole flow."
       - alert: KQueueyMessagesInTransit
         expr: max by (job, cluster, namespace, service, queue) (kqueuey_queue_in_transit_oldest_seconds) > 60
         for: 1m

@@ -61,6 +61,10 @@ function nextStep(queue: string, id: string, explanation: Explanation): string |
       return explanation.job === undefined
         ? `kqueuey dlq redrive ${queue}`
         : `kqueuey dlq redrive ${queue} ${id}`;
+    case "children":
+      return explanation.job?.isClosed
+        ? `kqueuey message cancel ${queue} ${id} --descendants`
+        : `kqueuey message children ${queue} ${id}`;
     case "limited":
       return `kqueuey queue show ${queue}`;
     case "blocked":

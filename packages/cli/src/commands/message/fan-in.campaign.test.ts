@@ -112,8 +112,8 @@ test("a parent whose remaining child was cancelled is reported at once, with adv
     async () => (await own.queue("q").result(id)).children?.pending === 0,
   );
   const { out } = await run("message", "explain", "q", id);
-  expect(out).toMatch(/redrive those that are dead letters.*repeat the fan-out.*cancel the parent/);
-  expect(out).not.toContain("next:");
+  expect(out).toMatch(/redrive those that are dead letters.*this parent's id.*cancel the parent/);
+  expect(out).toContain(`next: kqueuey message children q ${id}\n`);
   expect((await run("doctor")).out).toContain("q: a parent's children make no progress");
 });
 

@@ -188,6 +188,7 @@ function renderPage({ messages, nextAfter, queue }: PeekedPage, options: Options
 }
 
 function stateText({ state, remainingMs, heldBy, job }: PeekedMessage, isDead: boolean): string {
+  if (job?.isClosed) return "being cancelled";
   if (job?.childrenUnchangedMs !== undefined) return "waiting for children";
   if (state === "ready") return isDead ? "dead" : "available";
   if (heldBy !== undefined)

@@ -106,7 +106,7 @@ export function checkParents({ queue, stalledParents = 0 }: Evidence): Verdict {
     kind: "stalled_parents",
     cause: "a parent's children make no progress",
     facts: `${subject} only failed children left, or no change for a day`,
-    next: `redrive dead children, repeat the fan-out within 24 hours, or release or cancel the parent: kqueuey message peek ${queue} --state delayed`,
+    next: `list or redrive its children with \`kqueuey message children\`, or give up with \`kqueuey message cancel --descendants\`; find the parent's id: kqueuey message peek ${queue} --state delayed`,
   };
 }
 

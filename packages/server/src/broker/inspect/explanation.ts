@@ -74,8 +74,10 @@ const EXPIRED = "expired";
 const FAILED_INDEXES_SHOWN = 10;
 /** A parent does not record how its children failed, so the advice covers every case. */
 const FAILED_CHILDREN_ADVICE =
-  "redrive those that are dead letters, and repeat the fan-out within 24 hours of its start to resend cancelled or purged ones; " +
-  "otherwise cancel the parent, or reschedule it and accept incomplete work";
+  "redrive those that are dead letters, and resend the others with a fanOut that names this parent's id; " +
+  "otherwise cancel the parent with its descendants, or reschedule it and accept incomplete work";
+const CLOSED_PARENT =
+  "being cancelled with its descendants, so it will never run; if that cancellation has failed, repeat it";
 
 const GONE = {
   expired: "gone: it expired at the end of its retention period, without being acknowledged",
@@ -188,7 +190,8 @@ function diagnose(facts: ExplanationFacts): Diagnosis {
     const text = `${slot} has another message in flight: this one is delivered after that one has ended`;
     return { reason: "slot", text };
   }
-  const { children, childrenUnchangedMs } = message.job ?? {};
+  const { children, childrenUnchangedMs, isClosed } = message.job ?? {};
+  if (isClosed === true) return { reason: "children", text: CLOSED_PARENT };
   if (children !== undefined && childrenUnchangedMs !== undefined)
     return { reason: "children", text: describeChildren(children, childrenUnchangedMs) };
   if (state === "delayed") {

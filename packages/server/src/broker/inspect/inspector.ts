@@ -382,6 +382,7 @@ export class Inspector implements Omit<InspectApi, "listMessageGroups"> {
       ...(changedAt !== undefined && {
         childrenUnchangedMs: Math.max(0, (this.#clusterNow(group) ?? 0) - changedAt),
       }),
+      ...(job.isClosed === true && { isClosed: true }),
       ...(job.hasPlace === true && { hasParent: true }),
       ...(job.place !== undefined && this.#describeParent(job.place, mayRead)),
     };
