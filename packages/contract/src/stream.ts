@@ -122,6 +122,7 @@ export const METHOD = {
   resumeGroup: 78,
   setGroupLimits: 79,
   cancelMessages: 80,
+  cancelFlow: 84,
 } as const;
 
 /** The name of a stream method. */

@@ -134,6 +134,7 @@ function jobSamples(queue: string, [receiptHandle = ""]: readonly string[]): rea
     sample("send", SendRequestSchema, { queue, messages: [message] }),
     sample("cancelMessage", CancelMessageRequestSchema, { queue, slot: "s" }),
     sample("cancelMessages", RPC.cancelMessages.input, { queue, groupId: "g", deadLetters: true }),
+    sample("cancelFlow", RPC.cancelFlow.input, { queue, deduplicationId: "k" }),
     sample("pauseGroup", RPC.pauseGroup.input, { queue, groupId: "g", requestId }),
     sample("resumeGroup", RPC.resumeGroup.input, { queue, groupId: "g" }),
     sample("setGroupLimits", RPC.setGroupLimits.input, {

@@ -316,4 +316,9 @@ export interface CancelOptions extends CallOptions {
    * message is never retried. For a slot, it cancels both messages. Default: `false`.
    */
   readonly running?: boolean | undefined;
+  /**
+   * Cancels a parent's whole flow: its children, their children and so on, including running jobs and dead letters.
+   * If the call throws, repeat it, because the parents may stay stored without ever running. Default: `false`.
+   */
+  readonly descendants?: boolean | undefined;
 }

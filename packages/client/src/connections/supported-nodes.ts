@@ -17,6 +17,7 @@ const FEATURE_VERSIONS = {
   "parents that join the parent of a job": 25,
   "repairs of children": 25,
   "cancellations of message groups": 25,
+  "cancellations of descendants": 25,
   "changes of single message groups": 25,
 } as const;
 

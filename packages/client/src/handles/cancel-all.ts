@@ -3,6 +3,7 @@
 import { formatCount, KQueueyError } from "@kqueuey/contract";
 import type { QueueCalls } from "../admin/queue-calls.ts";
 import type { CancelAllOptions, CancelledMessages } from "../api/queue-handle-types.ts";
+import { limitOfRequests } from "../rpc/with-deadline.ts";
 import {
   CALL_RULES,
   checkOptions,
@@ -28,21 +29,14 @@ export async function cancelAll(
 ): Promise<CancelledMessages> {
   const checked = checkOptions("cancelAll", given ?? {}, RULES);
   checkValues(checked, { groupId: isId }, { required: true });
-  const { groupId = "", running = false, deadLetters = false, signal, timeoutMs } = checked;
-  const startedAtMs = calls.timers.nowMs();
+  const { groupId = "", running = false, deadLetters = false } = checked;
+  const remaining = limitOfRequests("cancelAll", calls.timers, checked);
   const counts = { cancelled: 0, running: 0, moving: 0 };
   let cursor = "";
   try {
     do {
-      const elapsedMs = Math.floor(calls.timers.nowMs() - startedAtMs);
-      if (timeoutMs !== undefined && elapsedMs >= timeoutMs)
-        throw new KQueueyError(
-          "DEADLINE_EXCEEDED",
-          `cancelAll did not finish within ${timeoutMs} ms`,
-        );
       const request = { groupId, running, deadLetters, cursor, ...calls.head() };
-      const options = { signal, timeoutMs: timeoutMs && timeoutMs - elapsedMs };
-      const page = await calls.execute("cancelMessages", request, options, OVERRIDES);
+      const page = await calls.execute("cancelMessages", request, remaining(), OVERRIDES);
       counts.cancelled += page.cancelled;
       counts.running += page.running;
       counts.moving += page.moving;

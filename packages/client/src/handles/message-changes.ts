@@ -1,6 +1,12 @@
 /** Cancels, reschedules and redrives single messages. */
 
-import { isRecord, RELAXED_LIMITS, toDelayFields } from "@kqueuey/contract";
+import {
+  isRecord,
+  RELAXED_LIMITS,
+  type RpcRequest,
+  type RpcResponse,
+  toDelayFields,
+} from "@kqueuey/contract";
 import type { QueueCalls } from "../admin/queue-calls.ts";
 import type {
   CancelOptions,
@@ -15,6 +21,7 @@ import type {
 import type { CallOptions } from "../api/types.ts";
 import { checkMessageOptions, delayOf } from "../producer/outgoing-message.ts";
 import { knownOutcome } from "../rpc/known-outcome.ts";
+import { limitOfRequests } from "../rpc/with-deadline.ts";
 import {
   CALL_RULES,
   checkMessageId,
@@ -27,11 +34,16 @@ import {
 } from "../validation/arguments.ts";
 import { rejectUnknownOptions } from "../validation/unknown-options.ts";
 
-const CANCEL_RULES: RulesOf<CancelOptions> = { ...CALL_RULES, running: oneOf(true, false) };
+const CANCEL_RULES: RulesOf<CancelOptions> = {
+  ...CALL_RULES,
+  running: oneOf(true, false),
+  descendants: oneOf(true, false),
+};
 const RESCHEDULE_RULES: RulesOf<RescheduleOptions> = {
   ...CALL_RULES,
   acceptIncomplete: oneOf(true, false),
 };
+const FLOW_OVERRIDES = { newFeature: "cancellations of descendants" } as const;
 const UNCHANGED = ["in_flight", "moving", "gone"] as const;
 
 /** Implements `QueueHandle.cancel`. */
@@ -40,10 +52,33 @@ export async function cancelMessage(
   target: MessageTarget | KeyTarget,
   given: CancelOptions,
 ): Promise<CancelOutcome> {
-  const { running = false, ...options } = checkOptions("cancel", given, CANCEL_RULES);
-  const request = { running, target: targetOf(target), ...calls.head() };
-  const { outcome } = await calls.execute("cancelMessage", request, options);
+  const { running = false, descendants, ...options } = checkOptions("cancel", given, CANCEL_RULES);
+  const { case: kind, value } = targetOf(target);
+  // A message in a slot is never a parent.
+  const { outcome } =
+    descendants === true && kind !== "slot"
+      ? await cancelFlow(calls, { running, target: { case: kind, value } }, options)
+      : await calls.execute(
+          "cancelMessage",
+          { running, target: { case: kind, value }, ...calls.head() },
+          options,
+        );
   return knownOutcome(outcome, ["cancelled", ...UNCHANGED]);
+}
+
+/** A large flow needs several requests. Each has the client's time limit, unless the caller limits the whole call. */
+async function cancelFlow(
+  calls: QueueCalls,
+  first: Pick<RpcRequest<"cancelFlow">, "running" | "target">,
+  options: CallOptions,
+): Promise<RpcResponse<"cancelFlow">> {
+  const remaining = limitOfRequests("cancel", calls.timers, options);
+  for (let { target } = first; ; ) {
+    const request = { ...first, target, ...calls.head() };
+    const response = await calls.execute("cancelFlow", request, remaining(), FLOW_OVERRIDES);
+    if (response.outcome !== "unfinished") return response;
+    target = { case: "messageId", value: response.messageId };
+  }
 }
 
 /** Implements `QueueHandle.reschedule`. */

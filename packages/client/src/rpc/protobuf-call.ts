@@ -45,6 +45,7 @@ const METHODS: Readonly<Record<ProtobufMethod, Pick<Call<unknown>, "mutates">>> 
   listWorkers: { mutates: false },
   cancelMessage: { mutates: true },
   cancelMessages: { mutates: true },
+  cancelFlow: { mutates: true },
   rescheduleMessage: { mutates: true },
   retryMessage: { mutates: true },
   deleteDeadLetters: { mutates: true },

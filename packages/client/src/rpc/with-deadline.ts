@@ -30,6 +30,24 @@ export function timeLeft(entries: readonly { readonly endsMs: number }[], nowMs:
 }
 
 /**
+ * Applies a caller's timeout to a call that makes several requests. The returned function gives the options of the next
+ * request, and throws once the time is up. Without a timeout, each request has the client's own limit.
+ */
+export function limitOfRequests(
+  call: string,
+  timers: Timers,
+  { signal, timeoutMs }: CallOptions,
+): () => CallOptions {
+  const startedAtMs = timers.nowMs();
+  return () => {
+    const elapsedMs = Math.floor(timers.nowMs() - startedAtMs);
+    if (timeoutMs !== undefined && elapsedMs >= timeoutMs)
+      throw new KQueueyError("DEADLINE_EXCEEDED", `${call} did not finish within ${timeoutMs} ms`);
+    return { signal, timeoutMs: timeoutMs && timeoutMs - elapsedMs };
+  };
+}
+
+/**
  * Returns a promise that `start` settles. If the caller's signal is aborted or its timeout elapses first, this calls
  * `onAbandon` and rejects with CANCELLED or DEADLINE_EXCEEDED, while the batch continues without the caller.
  */

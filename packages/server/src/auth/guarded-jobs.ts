@@ -75,6 +75,7 @@ function guardMessageCalls(
       checksSender: (...[target]) => "messageId" in target || "key" in target,
     }),
     cancelMessages: guarded("cancelMessages", cancelGroupAndAudit(broker, authorizer)),
+    cancelFlow: guarded("cancelFlow", cancelFlowAndAudit(broker, authorizer)),
     retryMessage: guarded("retryMessage", (context, queue, target) =>
       broker.retryMessage(context, queue, target, checkRetry(authorizer, context, queue)),
     ),
@@ -145,6 +146,24 @@ function cancelGroupAndAudit(broker: JobApi, authorizer: Authorizer): JobApi["ca
     });
     const record = (error?: unknown): void =>
       auditChange(authorizer, { context, what, on: queue }, query, error);
+    done.then(() => record(), record);
+    return done;
+  };
+}
+
+/** The caller has not named the queues of the descendants, so a refusal names only a queue that it may see. */
+function cancelFlowAndAudit(broker: JobApi, authorizer: Authorizer): JobApi["cancelFlow"] {
+  const what = "cancelFlow";
+  return (context, queue, target) => {
+    const done = broker.cancelFlow(context, queue, target, (holder) => {
+      const rejection = authorizeAgain(authorizer, context, what, holder);
+      if (rejection === undefined) return;
+      if (authorizer.visibilityFilter(context)?.(holder) !== false) throw rejection;
+      const text = `The access key ${context.principal} lacks the right receive on a queue that stores a part of this flow.`;
+      throw new KQueueyError(rejection.code, text, { details: { right: "receive" } });
+    });
+    const record = (error?: unknown): void =>
+      auditChange(authorizer, { context, what, on: queue }, target, error);
     done.then(() => record(), record);
     return done;
   };

@@ -34,6 +34,18 @@ export type UnchangedReason = "in_flight" | "moving" | "gone" | "not_dead_letter
 /** The result of cancelling, rescheduling or retrying a message. */
 export type ChangeOutcome = "cancelled" | "rescheduled" | "retried" | UnchangedReason;
 
+/** The root of a flow. If it is not a parent, it is cancelled in flight only with `includesRunning`. */
+export type FlowTarget = ({ readonly messageId: string } | { readonly key: string }) & {
+  readonly includesRunning?: true;
+};
+
+/** The result of one call of `cancelFlow`. */
+export type CancelledFlow = { readonly descendants: number } & (
+  | { readonly outcome: ChangeOutcome }
+  /** The caller must continue with the root's id, because its key may have passed to a new flow by then. */
+  | { readonly outcome: "unfinished"; readonly messageId: string }
+);
+
 /**
  * Authorizes access to a queue that a call discovers while it runs, and throws to refuse it. The broker calls it before
  * it changes anything. The `holder` is the dead-letter queue from which the message is removed, if the caller named its
@@ -189,6 +201,13 @@ export interface JobApi extends CancelApi, ExportApi, GroupApi {
     target: CancelTarget,
     checkAccess?: QueueAccessCheck,
   ): Promise<ChangeOutcome>;
+  /** Cancels a message and its descendants. `checkAccess` throws if the caller may not cancel in a further queue. */
+  cancelFlow(
+    context: CallContext,
+    queue: string,
+    target: FlowTarget,
+    checkAccess?: (queue: string) => void,
+  ): Promise<CancelledFlow>;
   /** Makes a waiting message available `delayMs` from now. A waiting parent needs `acceptsIncomplete`. */
   rescheduleMessage(
     context: CallContext,

@@ -177,6 +177,13 @@ export const OPERATIONS: Readonly<Record<keyof Broker, Operation>> = {
     actions: ["DeleteMessage"],
     metric: "change_message",
   },
+  /** It also needs its permission on every queue that stores a descendant. Every call is audited. */
+  cancelFlow: {
+    on: "queue",
+    needs: "receive",
+    actions: ["DeleteMessage"],
+    metric: "change_message",
+  },
   rescheduleMessage: {
     on: "queue",
     needs: "receive",

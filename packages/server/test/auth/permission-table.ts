@@ -102,6 +102,7 @@ export const NATIVE: Readonly<Record<MethodName, Row>> = {
   retryMessage: ["retryMessage", { queue, messageId: "x" }],
   exportMessages: ["exportMessages", { queue }],
   cancelMessages: ["cancelMessages", { queue, groupId: "g" }],
+  cancelFlow: ["cancelFlow", { queue, messageId: "x" }],
   removeMessages: ["removeMessages", { queue }],
   importMessages: ["importMessages", { queue }],
   lockExport: ["lockExport", { queue }],

@@ -77,6 +77,19 @@ export const JOB_HANDLERS: Handlers<JobMethod> = {
     const query = { groupId, includesRunning: running, includesDeadLetters: deadLetters, cursor };
     return broker.cancelMessages(context, queue, query);
   },
+  async cancelFlow(broker, caller, { queue, target, running, requestId }) {
+    const context = contextFor(caller, queue, requestId);
+    if (target.case === undefined)
+      throw new KQueueyError(
+        "INVALID_ARGUMENT",
+        "the request must have a deduplication_id or a message_id",
+      );
+    const root = target.case === "messageId" ? { messageId: target.value } : { key: target.value };
+    return broker.cancelFlow(context, queue, {
+      ...root,
+      ...(running && { includesRunning: running }),
+    });
+  },
   async rescheduleMessage(
     broker,
     caller,

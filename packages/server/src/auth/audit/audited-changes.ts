@@ -36,6 +36,7 @@ const SELECTORS: { readonly [Name in keyof Broker]?: (input: Input<Name>) => Aud
     running: includesRunning || undefined,
     deadLetters: includesDeadLetters || undefined,
   }),
+  cancelFlow: (target) => ("messageId" in target ? { messageId: target.messageId } : {}),
   // The definition also has a message, of which nothing may be recorded.
   putSchedule: ({ definition: { timing, timeZone, missed, overlap } }) => ({
     ...timing,

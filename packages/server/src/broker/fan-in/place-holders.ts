@@ -22,7 +22,7 @@ import type { CallContext } from "../call-context.ts";
 import { servedLevel } from "../calls/call-engine.ts";
 import { withDeadline } from "../calls/deadline.ts";
 import { cancelled, levelTooLow } from "../calls/engine-call.ts";
-import { holdersOf } from "../calls/holders.ts";
+import { type Holder, holdersOf } from "../calls/holders.ts";
 import { inspect, unexpectedResponse } from "../calls/message-finder.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
 import { TopicCatalogue } from "../topics/topic-catalogue.ts";
@@ -72,7 +72,7 @@ export async function findHolders(
       end,
     }))
     .sort((one, other) => one.sequence - other.sequence);
-  const groups = [METADATA_GROUP, ...catalogue.remoteQueues.counts.keys()].sort((a, b) => a - b);
+  const groups = groupsOf(catalogue);
   const found = await Promise.all(
     groups.map((group) => searchGroup(calls, context, group, { ...search, ranges })),
   );
@@ -81,6 +81,11 @@ export async function findHolders(
     queues: found.flatMap((queues) => queues ?? []),
     unavailable: groups.filter((_, at) => found[at] === undefined),
   };
+}
+
+/** Returns the Raft groups that can store messages, in ascending order. */
+export function groupsOf(catalogue: QueueMachine): GroupId[] {
+  return [METADATA_GROUP, ...catalogue.remoteQueues.counts.keys()].sort((a, b) => a - b);
 }
 
 /** Returns the current catalogue. Rejects below the feature level at which every leader can find holders. */
@@ -96,8 +101,8 @@ export async function catalogueWithFlows(
 /** Returns the address that the children of a holder store, or undefined if the queue at that address is gone. */
 export function addressOf(
   catalogue: QueueMachine,
-  { group, queueId }: GroupHolders,
-  { origin }: PlaceHolder,
+  { group, queueId }: Holder,
+  { origin }: Pick<PlaceHolder, "origin">,
 ): ParentAddress | undefined {
   if (origin.queueId === queueId) return { group, ...origin };
   const publicId = catalogue.remoteQueues.parentOf(origin.queueId) ?? origin.queueId;

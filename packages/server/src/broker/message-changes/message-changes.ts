@@ -13,6 +13,7 @@ import {
   errorWithReason,
   KQueueyError,
   RELAXED_LIMITS,
+  uuidText,
   whyUnsupported,
 } from "@kqueuey/contract";
 import { encodeChangeMessage, type JobResult, type QueueId, type RequestId } from "@kqueuey/queue";
@@ -45,15 +46,20 @@ import { findOwnMessage } from "../dead-letters/own-message.ts";
 import { findOwners, type Owner, recordedSourceOf } from "../dead-letters/ownership.ts";
 import { needsSendRight, supportsPlans } from "../dead-letters/redrive.ts";
 import { resolveSelection, selectedOwnerOf } from "../dead-letters/selection.ts";
+import { catalogueWithFlows } from "../fan-in/place-holders.ts";
 import type {
+  CancelledFlow,
   CancelTarget,
   ChangeOutcome,
+  FlowTarget,
   JobApi,
   QueueAccessCheck,
   RetryTarget,
 } from "../job-api.ts";
 import { describeInvalidSlot, kindOf } from "../messages/job-options.ts";
 import { senderOf } from "../messages/ownership.ts";
+import { FlowCancellation } from "./flow-cancellation.ts";
+import { findRoot } from "./flow-root.ts";
 import { findIdOfKey } from "./key-lookup.ts";
 
 /** A request to change one message. */
@@ -63,6 +69,8 @@ interface MessageChange {
   readonly delayMs?: number;
   readonly acceptsIncomplete?: boolean | undefined;
   readonly checkAccess?: QueueAccessCheck | undefined;
+  /** Set for the root of a flow, which is cancelled even in flight if it is a parent. */
+  readonly isRoot?: true;
 }
 
 /** One attempt of a call that changes a message. */
@@ -92,6 +100,38 @@ export class MessageChanges {
     checkAccess?: QueueAccessCheck,
   ): Promise<ChangeOutcome> {
     return this.#change(context, queue, { action: "cancel", target, checkAccess });
+  }
+
+  /** Cancels the root last, so that a repeat finds it, and so that its key is not freed while its flow still runs. */
+  async cancelFlow(
+    context: CallContext,
+    queue: string,
+    target: FlowTarget,
+    checkAccess?: (queue: string) => void,
+  ): Promise<CancelledFlow> {
+    const calls = this.#calls;
+    await catalogueWithFlows(calls, context);
+    const change = { action: "cancel", target, checkAccess, isRoot: true } as const;
+    let descendants = 0;
+    return calls.onQueue(context, queue, async (location): Promise<CancelledFlow> => {
+      const call = { context, queue, location, change, sent: new Map<QueueId, number>() };
+      const id =
+        "key" in target
+          ? await findIdOfKey(calls, call, target.key)
+          : parseMessageId(target.messageId);
+      const found = id && (await this.#find(call, id));
+      // After an earlier attempt has succeeded, the key may belong to a new flow.
+      const earlier = await this.#earlierResult(call);
+      if (earlier !== undefined || id === undefined)
+        return { outcome: outcomeOf(call, earlier ?? "gone"), descendants };
+      if (found === "partial") throw partialSearchError();
+      if (found !== undefined) await this.#check(call, found);
+      const flow = new FlowCancellation(calls, context, checkAccess);
+      const isComplete = await flow.run(await findRoot(calls, call, id, found));
+      descendants += flow.cancelled;
+      if (!isComplete) return { outcome: "unfinished", messageId: uuidText(id, 0), descendants };
+      return { outcome: await this.#changeById(call, id), descendants };
+    });
   }
 
   rescheduleMessage(
@@ -283,7 +323,7 @@ export class MessageChanges {
       destination,
       delayMs,
       retainsFromDue: action === "reschedule" || undefined,
-      includesRunning: change.target.includesRunning,
+      includesRunning: change.target.includesRunning ?? (isParent ? change.isRoot : undefined),
       // The flag needs feature level 10, which a cluster with a parent has.
       acceptsIncomplete: (isParent && change.acceptsIncomplete) || undefined,
     });
