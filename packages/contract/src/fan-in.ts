@@ -23,6 +23,8 @@ export const FAN_IN_SEND_ATTRIBUTES = {
   /** The parent's queue name or URL, its message id and the child's index, separated by spaces. */
   parent: "kqueuey.parent",
   inheritsParent: "kqueuey.inheritsParent",
+  /** The receipt handle of the running job that sends a parent. */
+  joins: "kqueuey.joins",
 } as const;
 
 /** The names of the SQS system attributes of a received parent or child. */

@@ -176,6 +176,41 @@ describe("the Python guide", () => {
     expect(server.output.match(/^document /gm)).toHaveLength(1);
   });
 
+  test("the parent of a Python job waits for the document that the job finds", async ({ skip }) => {
+    const boto3 = [join(requireTool(TOOLS.boto3, skip), "bin", "python"), "-W", "ignore"];
+    const stages = ["pages", "translations", "documents"];
+    const queues = ["collections", "uploads", ...stages];
+    const { deployment, key, port, cwd, python, start } = await prepare(skip, "split", queues);
+    const { messageId } = await deployment.asAdmin((client) =>
+      client.fanOut({
+        parent: { queue: "collections", body: "all", key: "all" },
+        children: [{ queue: "uploads", data: { tenant: "acme", doc: "memo", text: "a\fb" } }],
+      }),
+    );
+    const counts = () =>
+      deployment.asAdmin(
+        async (client) => (await client.queue("collections").result(messageId)).children,
+      );
+    const variables = Object.entries(deployment.awsEnv).map((pair) => pair.join("="));
+    deployment.kqueuey(
+      key,
+      "work",
+      "uploads",
+      "--",
+      "env",
+      ...variables,
+      ...boto3,
+      join(cwd, "split.py"),
+    );
+    await expect.poll(counts, POLLING).toMatchObject({ total: 2, done: 1 });
+
+    const server = start(python, "pipeline.py");
+    for (const name of stages)
+      deployment.kqueuey(key, "work", name, "--post", `http://127.0.0.1:${port}/${name}`);
+    await server.waitForLine("document memo has 2 pages");
+    await expect.poll(counts, POLLING).toMatchObject({ total: 2, done: 2 });
+  });
+
   test("a job from a Python transaction is handled after the outbox relay's node is killed", async ({
     skip,
   }) => {

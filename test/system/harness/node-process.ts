@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 const PACKAGE = new URL("../../../packages/cli/", import.meta.url);
 
 /** Returns the entry file. Profiling uses the unbundled build, so that profiles show each function's source file. */
-function programPath(): string {
+export function programPath(): string {
   // The variable overrides the program, for example with another version.
   const override = process.env["SYSTEM_TEST_PROGRAM"];
   if (override !== undefined) return override;

@@ -54,6 +54,7 @@ function jobToJson(message: Message): object {
     traceHeader: message.traceHeader,
     children: message.children,
     hasParent: message.hasParent === true ? true : undefined,
+    joins: message.hasParent === true ? message.receiptHandle : undefined,
   };
 }
 

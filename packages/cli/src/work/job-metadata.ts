@@ -36,6 +36,7 @@ const FIELDS: readonly Field[] = [
   field("Group", (message) => message.groupId),
   field("Children", (message) => message.children && JSON.stringify(message.children)),
   field("Has-Parent", (message) => (message.hasParent === true ? true : undefined)),
+  field("Joins", (message) => (message.hasParent === true ? message.receiptHandle : undefined)),
   // The last error and the trace header can come from the sender, and may be too long for an HTTP header.
   field("Last-Error", (message) => limited(message.lastError, 256)),
   field("Trace-Header", (message) => limited(message.traceHeader, 1_024)),

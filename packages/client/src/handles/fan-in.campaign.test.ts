@@ -187,31 +187,6 @@ describe("fanOut", () => {
     expect((await nextParent(cluster))?.children).toMatchObject({ done: 1, failed: 0 });
   });
 
-  test("a new parent is refused in the handler of a child, and in no other handler", async () => {
-    const { kq, client } = await startJobCluster();
-    await client.createQueue("batches");
-    const outcomes: Record<string, string[]> = {};
-    const sender = kq.client();
-    const nest = async ({ text }: Message): Promise<void> => {
-      await client.describeQueue("q");
-      const parent = { body: "inner", children: 0 };
-      const calls: Promise<unknown>[] = [
-        sender.fanOut({ parent: { ...PARENT, key: text }, children: [] }),
-        sender.queue("q").send(parent),
-        sender.queue("q").sendBatch([parent]),
-      ];
-      outcomes[text] = await Promise.all(calls.map((call) => call.then(() => "sent", String)));
-    };
-    const children = [...childrenOf(1), { queue: "batches", body: "batch" }];
-    await client.fanOut({ parent: PARENT, children });
-    await client.queue("other").send("plain");
-    client.queue("other").work(nest, { concurrency: 1 });
-    client.queue("batches").work(batchHandler((messages) => Promise.all(messages.map(nest))));
-    await kq.until(() => Object.keys(outcomes).length === 3);
-    const refusals = Array(3).fill(expect.stringContaining("the handler of a child"));
-    expect(outcomes).toEqual({ 0: refusals, batch: refusals, plain: Array(3).fill("sent") });
-  });
-
   test("the handler of a child cannot send a parent into its own place, but may send a replacement", async () => {
     const { kq, client } = await startJobCluster();
     await client.createQueue("inner");

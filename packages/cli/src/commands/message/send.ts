@@ -11,7 +11,7 @@ import {
   withClient,
 } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
-import { addFanInOptions, type FanInFlags, fanInOptionsOf } from "./fan-in-options.ts";
+import { addFanInOptions, type FanInFlags, fanInOptionsOf, withJoins } from "./fan-in-options.ts";
 import { addInputOptions, type InputOptions, messageInputOf, readsLines } from "./message-input.ts";
 import { addMessageJobOptions, checkSlotOptions } from "./message-options.ts";
 import { parseResultWait, printResult } from "./result.ts";
@@ -86,9 +86,16 @@ async function send(
       "--wait applies to a single message: give it as an argument or with --file",
     );
   }
-  const fanIn = fanInOptionsOf(context, options, readsLines(message, options));
+  const fanIn = fanInOptionsOf(options, readsLines(message, options));
   const keep = options.wait === undefined ? {} : { keepResult: KEEP_RESULT_MS };
-  const input = await messageInputOf(context, "send", message, { ...keep, ...options });
+  const given = await messageInputOf(context, "send", message, { ...keep, ...options });
+  const input =
+    "lines" in given
+      ? {
+          ...given,
+          read: (line: string | Uint8Array) => withJoins(context, options, given.read(line)),
+        }
+      : { message: withJoins(context, options, { ...given.message, ...fanIn }) };
   await withClient(context, options, (client) =>
     "lines" in input
       ? sendLines(context, {
@@ -97,7 +104,7 @@ async function send(
           options,
           sendBatch: (...batch) => client.queue(queue).sendBatch(...batch),
         })
-      : sendOne(context, client, { queue, options, message: { ...input.message, ...fanIn } }),
+      : sendOne(context, client, { queue, options, message: input.message }),
   );
 }
 

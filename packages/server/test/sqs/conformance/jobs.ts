@@ -181,6 +181,41 @@ export const JOBS: readonly Behaviour[] = [
     },
   },
   {
+    action: "SendMessage",
+    behaviour: "the system attribute `kqueuey.joins`",
+    service: "`InvalidParameterValue`",
+    ours: "the parent of the received message also waits for the new parent",
+    test: async (sqs) => {
+      const [parents, QueueUrl] = [await sqs.createQueue("parents"), await sqs.createQueue("q")];
+      const messageWith = (options: Record<string, string>) => ({
+        QueueUrl,
+        MessageBody: "x",
+        MessageSystemAttributes: jobOptions(options),
+      });
+      const outer = { ...messageWith({ children: "1" }), QueueUrl: parents };
+      const { MessageId } = await ok(sqs, "SendMessage", outer);
+      await ok(sqs, "SendMessage", messageWith({ parent: `parents ${String(MessageId)} 0` }));
+      const joins = await sqs.receiveHandle(QueueUrl);
+      const keyless = sqs.call("SendMessage", messageWith({ children: "0", joins }));
+      await assertRejected(keyless, "InvalidParameterValue", "deduplication key");
+      const inner = messageWith({ children: "0", deduplicationId: "k", joins });
+      await ok(sqs, "SendMessage", inner);
+      await sqs.query(queryForm("SendMessage", inner));
+      await ok(sqs, "DeleteMessage", { QueueUrl, ReceiptHandle: joins });
+      await assertRejected(sqs.call("SendMessage", inner), "InvalidParameterValue", "has ended");
+      sqs.clock.advance(500);
+      assert.deepEqual(await receive(sqs, parents), []);
+      await ok(sqs, "DeleteMessage", {
+        QueueUrl,
+        ReceiptHandle: await sqs.receiveHandle(QueueUrl),
+      });
+      sqs.clock.advance(500);
+      const selection = { MessageSystemAttributeNames: ["kqueuey.childrenDone"] };
+      const [released] = await receive(sqs, parents, selection);
+      assert.deepEqual(released?.["Attributes"], { "kqueuey.childrenDone": "2" });
+    },
+  },
+  {
     action: "DeleteMessage",
     behaviour: "the receipt handle `slot:NAME`",
     service: "`ReceiptHandleIsInvalid`",

@@ -1,5 +1,10 @@
 /** Reads the options of parents, children and heirs from system attributes. */
-import { FAN_IN_SEND_ATTRIBUTES, JOB_LIMITS, usesFanIn } from "@kqueuey/contract";
+import {
+  FAN_IN_SEND_ATTRIBUTES,
+  JOB_LIMITS,
+  parseReceiptHandle,
+  usesFanIn,
+} from "@kqueuey/contract";
 import type { MessageAttribute } from "../../../broker/broker.ts";
 import type { JobOptions } from "../../../broker/job-types.ts";
 import { invalidParameter } from "../errors.ts";
@@ -8,12 +13,13 @@ import { parseTextAttribute } from "./message-attributes.ts";
 
 /** Returns undefined if no option is set. The broker checks how the options are combined. */
 export function readFanInOptions(attributes: readonly MessageAttribute[]): JobOptions | undefined {
-  const { children, allowFailures, parent, inheritsParent } = FAN_IN_SEND_ATTRIBUTES;
+  const { children, allowFailures, parent, inheritsParent, joins } = FAN_IN_SEND_ATTRIBUTES;
   const job = {
     children: parseTextAttribute(attributes, children, parseChildren),
     allowFailures: parseTextAttribute(attributes, allowFailures, parseBoolean),
     parent: parseTextAttribute(attributes, parent, parseParent),
     inheritsParent: parseTextAttribute(attributes, inheritsParent, parseBoolean),
+    joins: parseTextAttribute(attributes, joins, parseJoins),
   };
   return usesFanIn(job) ? job : undefined;
 }
@@ -27,6 +33,11 @@ function parseChildren(text: string, name: string): number {
 function parseBoolean(text: string, name: string): boolean {
   if (text === "true" || text === "false") return text === "true";
   throw invalidParameter(name, text, "It must be true or false.");
+}
+
+function parseJoins(text: string, name: string): string {
+  if (parseReceiptHandle(text).ok) return text;
+  throw invalidParameter(name, text, "It must be the receipt handle of a received message.");
 }
 
 function parseParent(text: string, name: string): JobOptions["parent"] {
