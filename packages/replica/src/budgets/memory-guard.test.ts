@@ -2,7 +2,9 @@
 import { ByteWriter, wallTime } from "@kqueuey/base";
 import {
   commandSpec,
+  encodeClaimPlace,
   encodeClearReports,
+  encodeCloseParents,
   encodePublish,
   encodeReportChildren,
   encodeSendJobs,
@@ -84,7 +86,7 @@ test("a queue that exceeds its share accepts a send only if all of its unique jo
   expect(check(sendTo("s", "t"))).toMatchObject({ code: "LIMIT_REACHED" });
 });
 
-test("a node without memory refuses new parents and children, but admits and clears reports", () => {
+test("a node without memory refuses new parents and children, but admits reports, claims and closing", () => {
   const log = new ManualLog(GROUP, LEVEL_MAX);
   const parent = { group: GROUP, queueId: QUEUE, sequence: sequence(1) };
   const parentSend = sendJobsOf(QUEUE, jobOf("parent", { children: 2 }));
@@ -97,4 +99,7 @@ test("a node without memory refuses new parents and children, but admits and cle
     const command = encoded(encode, [{ parent, number: 0, bits: Uint8Array.of(2) }]);
     expect(guard.check(commandSpec(command), 0, command)).toBeUndefined();
   }
+  const claim = encoded(encodeClaimPlace, { parent, fingerprint: new Uint8Array(8) });
+  for (const command of [claim, encoded(encodeCloseParents, [parent])])
+    expect(guard.check(commandSpec(command), 0, command)).toBeUndefined();
 });

@@ -12,6 +12,7 @@ import type { NewMessage, SendResult } from "../new-message.ts";
 import { readResultView } from "../results/results.ts";
 import type { Sender } from "../send/sender.ts";
 import { ParentLookups } from "./parent-lookups.ts";
+import { waitingParentOf } from "./waiting-parent.ts";
 
 const OTHER_PLACE = "was not sent as this child";
 
@@ -72,12 +73,16 @@ async function describeConflict(
   if (!(await hasMark(parentMarkOf(message, total, allowFailures)))) {
     if (await hasMark(parentMarkOf(message, total, !allowFailures)))
       return allowFailures ? "does not allow failures" : "allows failures, unlike this send";
-    const { status, children } = await readResultView(calls, call, parseMessageId(sent.messageId));
-    if (children === undefined)
-      return status === "waiting" || status === "running"
+    const view = await readResultView(calls, call, parseMessageId(sent.messageId));
+    if (view.children === undefined)
+      return view.status === "waiting" || view.status === "running"
         ? "is not a parent"
         : `has ended, and was not a parent of ${total} children`;
-    if (children.total !== total) return `has ${children.total} children instead of ${total}`;
+    // The total of a released parent does not show how many of its places were added by claims.
+    const sentTotal = waitingParentOf(view)?.sentTotal;
+    if (sentTotal === undefined)
+      return `has been released, and was not sent as a parent of ${total} children`;
+    if (sentTotal !== total) return `was sent with ${sentTotal} children instead of ${total}`;
   }
   if (job?.parent === undefined) return undefined;
   const outerId = messageIdBytes(job.parent.id);
