@@ -42,6 +42,7 @@ export type {
   WithDeadLetterQueue,
 } from "./api/attribute-types.ts";
 export type { BatchContext, BatchHandler, BatchHandlerOptions } from "./api/batch-handler-types.ts";
+export type { Child, ChildrenOptions, RedrivenChildren } from "./api/child-types.ts";
 export type {
   BatchOptions,
   ClientOptions,

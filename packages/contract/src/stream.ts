@@ -122,6 +122,9 @@ export const METHOD = {
   resumeGroup: 78,
   setGroupLimits: 79,
   cancelMessages: 80,
+  listChildren: 81,
+  redriveChildren: 82,
+  countChildren: 83,
   cancelFlow: 84,
 } as const;
 

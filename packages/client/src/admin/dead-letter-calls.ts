@@ -25,6 +25,7 @@ import { checkMessageId, invalidValue } from "../validation/arguments.ts";
 import type { Admin } from "./admin.ts";
 import { adminReader } from "./admin-reader.ts";
 import { isSelection, overridesFor } from "./dead-letter-targets.ts";
+import { sumLeftMessages } from "./left-messages.ts";
 import { adminOf } from "./move-tasks.ts";
 import { locateOnOlderNodes, type TaskLocation } from "./older-redrives.ts";
 
@@ -143,15 +144,14 @@ export class DeadLetterCalls {
       : await this.describe(target, { ...options, isForPurge: true });
     if (selection === undefined) throw noStoreError(target);
     let deleted = 0;
-    const counts = new Map<string, number>();
+    const parts = [];
     for (let after: bigint | undefined = 0n; after !== undefined; ) {
       const page = await this.#deletePage(selection, after, options);
       deleted += page.deleted;
-      for (const { reason, count } of page.left)
-        counts.set(reason, (counts.get(reason) ?? 0) + Number(count));
+      parts.push(...page.left);
       after = page.nextAfter;
     }
-    const left = [...counts].map(([reason, count]) => ({ reason, count }));
+    const left = sumLeftMessages(parts);
     return { deleted, ...(left.length > 0 && { left }) };
   }
 

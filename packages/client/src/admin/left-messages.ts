@@ -1,4 +1,5 @@
 /** Says why a redrive or a purge has left messages behind, for the command line and the console. */
+import type { LeftMessages } from "../api/dead-letter-types.ts";
 import { formatAmount } from "./removals.ts";
 
 const EXPLANATIONS: ReadonlyMap<string, string> = new Map([
@@ -18,4 +19,14 @@ export function describeLeftMessages(left: {
 }): string {
   const explanation = EXPLANATIONS.get(left.reason) ?? `for the reason ${left.reason}`;
   return `${formatAmount(Number(left.count), "message")} ${explanation}`;
+}
+
+/** Adds up what the requests of one call have left, by reason. */
+export function sumLeftMessages(
+  parts: readonly { readonly reason: string; readonly count: bigint }[],
+): LeftMessages[] {
+  const counts = new Map<string, number>();
+  for (const { reason, count } of parts)
+    counts.set(reason, (counts.get(reason) ?? 0) + Number(count));
+  return [...counts].map(([reason, count]) => ({ reason, count }));
 }

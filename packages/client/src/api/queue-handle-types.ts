@@ -1,6 +1,7 @@
 /** Public types for queue handles and handlers. */
 
 import type { CallOptions } from "./call-options.ts";
+import type { Child, ChildrenOptions, RedrivenChildren } from "./child-types.ts";
 import type { ChildCounts, NewMessage, RawMessage } from "./new-message.ts";
 import type {
   ListSchedulesOptions,
@@ -93,6 +94,16 @@ export interface QueueHandle<
    * the dead-letter queue.
    */
   redrive(messageId: string, options?: CallOptions): Promise<RedriveOutcome>;
+  /**
+   * Iterates over the unfinished descendants of a parent that waits in this queue, in whichever queue they are. If some
+   * queues are unavailable or may not be inspected, it throws `UNAVAILABLE` or `ACCESS_DENIED` instead of ending.
+   */
+  children(parentId: string, options?: ChildrenOptions): AsyncGenerator<Child, void, undefined>;
+  /**
+   * Redrives the dead letters among the unfinished descendants of a parent that waits in this queue. The call can be
+   * repeated. `timeoutMs` applies to each of its requests, which redrive about 2,000 letters.
+   */
+  redriveChildren(parentId: string, options?: CallOptions): Promise<RedrivenChildren>;
   /**
    * Returns the status and the result of a message that was sent with `keepResultMs`. A slot selects its newest
    * message, and a wait follows replacements. If that message has left no result, it is `unknown` with an empty id.

@@ -16,6 +16,7 @@ const FEATURE_VERSIONS = {
   costs: 25,
   "parents that join the parent of a job": 25,
   "repairs of children": 25,
+  "calls on the children of a parent": 25,
   "cancellations of message groups": 25,
   "cancellations of descendants": 25,
   "changes of single message groups": 25,

@@ -1,6 +1,7 @@
 /** The methods for single messages, results and schedules, which queue handles with and without a schema share. */
 import { isRecord } from "@kqueuey/contract";
 import type { QueueCalls } from "../admin/queue-calls.ts";
+import type { Child, ChildrenOptions, RedrivenChildren } from "../api/child-types.ts";
 import type { NewMessage } from "../api/new-message.ts";
 import type {
   CancelAllOptions,
@@ -44,6 +45,7 @@ import {
 } from "../validation/arguments.ts";
 import { rejectUnknownOptions, withoutIndex } from "../validation/unknown-options.ts";
 import { cancelAll } from "./cancel-all.ts";
+import { listChildren, redriveChildren } from "./children.ts";
 import { cancelMessage, redriveMessage, rescheduleMessage } from "./message-changes.ts";
 
 const COMPLETION: RulesOf<Completion> = {
@@ -98,6 +100,17 @@ export abstract class BaseQueue {
 
   cancelAll(options: CancelAllOptions): Promise<CancelledMessages> {
     return cancelAll(this.#deps.calls, options);
+  }
+
+  children(
+    parentId: string,
+    options: ChildrenOptions = {},
+  ): AsyncGenerator<Child, void, undefined> {
+    return listChildren(this.#deps.calls, parentId, options);
+  }
+
+  redriveChildren(parentId: string, options: CallOptions = {}): Promise<RedrivenChildren> {
+    return redriveChildren(this.#deps.calls, parentId, options);
   }
 
   reschedule(

@@ -65,6 +65,7 @@ const AUDITED: readonly Permission[] = ["manage", "manage-topics", "subscribe"];
 const ACCESSES: readonly (keyof Broker)[] = [
   "peekMessages",
   "explainMessage",
+  "listChildren",
   "exportMessages",
   "removeMessages",
 ];

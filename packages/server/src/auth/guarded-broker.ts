@@ -17,6 +17,7 @@ import {
   createCallGuard,
   type QueueCall,
 } from "./call-guard.ts";
+import { guardChildCalls } from "./guarded-children.ts";
 import { guardDeadLetterCalls } from "./guarded-dead-letters.ts";
 import { guardJobCalls } from "./guarded-jobs.ts";
 import { guardTopicCalls } from "./guarded-topics.ts";
@@ -50,6 +51,7 @@ export function guardBroker(broker: Broker, authorizer: Authorizer): Broker {
       ),
     ),
     ...guardClusterCalls(broker, authorizer, charged),
+    ...guardChildCalls(broker, authorizer, guarded),
     ...guardDeadLetterCalls(broker, authorizer, guarded),
     ...guardJobCalls(broker, authorizer, guarded),
     ...guardTopicCalls(broker, authorizer, guarded),

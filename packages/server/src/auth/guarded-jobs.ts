@@ -173,7 +173,11 @@ function cancelFlowAndAudit(broker: JobApi, authorizer: Authorizer): JobApi["can
  * A retry needs the permissions of a move task that returns one message to its source. The broker names a holder only
  * if that is not the queue of the call.
  */
-function checkRetry(authorizer: Authorizer, context: CallContext, named: string): QueueAccessCheck {
+export function checkRetry(
+  authorizer: Authorizer,
+  context: CallContext,
+  named: string,
+): QueueAccessCheck {
   let holder = named;
   return (queue, role) => {
     if (role === "holder") holder = queue;

@@ -18,6 +18,7 @@ import { MetadataReader } from "@kqueuey/contract";
 import type { NodeInfo } from "../host/node-info.ts";
 import type { DescribedJobAttributes } from "./attributes/stored-attributes.ts";
 import type { CallContext } from "./call-context.ts";
+import type { ChildrenApi } from "./children-api.ts";
 import type { DeadLetterApi, DeadLetterSelection, LeftMessages } from "./dead-letter-api.ts";
 import type { FindApi } from "./find-api.ts";
 import type { HealthApi } from "./health-api.ts";
@@ -455,7 +456,8 @@ export type KeyScope = Readonly<
 
 /** The queue, message and cluster operations that the APIs call. */
 export interface Broker
-  extends DeadLetterApi,
+  extends ChildrenApi,
+    DeadLetterApi,
     FindApi,
     HealthApi,
     InspectApi,

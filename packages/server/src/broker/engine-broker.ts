@@ -11,6 +11,7 @@ import { QueueCalls } from "./calls/queue-calls.ts";
 import { deleteDeadLetters } from "./dead-letters/deletion.ts";
 import { describeDeadLetters } from "./dead-letters/description.ts";
 import { sendWithFanIn } from "./fan-in/fan-in-send.ts";
+import { FlowChildren } from "./fan-in/flow-children.ts";
 import { JoiningSender } from "./fan-in/joining-sender.ts";
 import { Completions } from "./follow-ups/completions.ts";
 import { HealthChecks } from "./health/health-checks.ts";
@@ -80,6 +81,7 @@ export function createEngineBroker(engine: NodeEngine, deps: EngineBrokerDeps): 
     ...operationsOf(new HealthChecks(calls, inspector)),
     ...operationsOf(new ClusterSearch(calls, () => broker, deps)),
     ...operationsOf(new MessageChanges(calls)),
+    ...operationsOf(new FlowChildren(calls)),
     ...operationsOf(new Completions(calls, deps)),
     ...operationsOf(new Schedules(calls, deps)),
     ...createTopicOperations(calls, deps),

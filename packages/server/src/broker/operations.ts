@@ -184,6 +184,17 @@ export const OPERATIONS: Readonly<Record<keyof Broker, Operation>> = {
     actions: ["DeleteMessage"],
     metric: "change_message",
   },
+  /** The result omits the children in queues at which the key may not peek. */
+  listChildren: { on: "queue", needs: "inspect", actions: ["ReceiveMessage"], metric: "look" },
+  /** Each dead letter also needs the permissions of `retryMessage`, and stays without them. */
+  redriveChildren: {
+    on: "queue",
+    needs: "manage",
+    actions: ["StartMessageMoveTask"],
+    metric: "change_message",
+  },
+  /** The result names only the parents in queues at which the key may peek. */
+  countChildren: { on: "queue", needs: "see", actions: METADATA_ACTIONS, metric: "look" },
   rescheduleMessage: {
     on: "queue",
     needs: "receive",

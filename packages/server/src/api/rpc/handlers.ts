@@ -4,6 +4,7 @@ import { RPC, type SchemaMethod } from "@kqueuey/contract";
 import type { Broker } from "../../broker/broker.ts";
 import { ADMINISTRATION_HANDLERS } from "./administration.ts";
 import type { Caller } from "./caller.ts";
+import { CHILDREN_HANDLERS } from "./children.ts";
 import { DEAD_LETTER_HANDLERS } from "./dead-letters.ts";
 import { FIND_HANDLERS } from "./find.ts";
 import type { Handlers } from "./handler-types.ts";
@@ -22,6 +23,7 @@ export type UntypedHandler = (
 /** The handler of each method. */
 export const HANDLERS: Handlers<SchemaMethod> = {
   ...ADMINISTRATION_HANDLERS,
+  ...CHILDREN_HANDLERS,
   ...DEAD_LETTER_HANDLERS,
   ...FIND_HANDLERS,
   ...INSPECTION_HANDLERS,

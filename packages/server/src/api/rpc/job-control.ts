@@ -40,6 +40,7 @@ import type {
 import { hasSlot } from "../../broker/messages/job-options.ts";
 import { listAllSchedules } from "./all-schedules.ts";
 import { checkQueueName, checkRange, checkTopicName, contextFor } from "./caller.ts";
+import type { ChildrenMethod } from "./children.ts";
 import { subjectOf } from "./dead-letters.ts";
 import type { Handler, Handlers } from "./handler-types.ts";
 import { toChildCounts, toJobOptions } from "./job-conversion.ts";
@@ -49,7 +50,7 @@ import { bytesOf, fromNewMessage, toAttribute } from "./proto-conversion.ts";
 
 const ORDER_RANGE = { min: 0, max: 2 ** 48 - 1 };
 
-type JobMethod = Exclude<keyof typeof JobService.method, "deleteDeadLetters">;
+type JobMethod = Exclude<keyof typeof JobService.method, "deleteDeadLetters" | ChildrenMethod>;
 
 /** The handlers of JobService. */
 export const JOB_HANDLERS: Handlers<JobMethod> = {

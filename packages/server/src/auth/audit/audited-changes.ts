@@ -31,6 +31,7 @@ const SELECTORS: { readonly [Name in keyof Broker]?: (input: Input<Name>) => Aud
     messagesPerSecond,
   }),
   deleteDeadLetters: ({ selection }) => ({ source: selection.source }),
+  redriveChildren: ({ messageId }) => ({ messageId }),
   cancelMessages: ({ groupId, includesRunning, includesDeadLetters }) => ({
     groupId,
     running: includesRunning || undefined,

@@ -32,6 +32,8 @@ export interface HolderSearch extends Pick<HolderQuery, "listed"> {
   readonly parents: readonly (ParentAddress & Partial<PlaceRange>)[];
   /** How long a leader may take for one read before its group counts as unavailable. */
   readonly timeoutMs?: number;
+  /** The Raft groups that count as unavailable without being asked. */
+  readonly skipped?: readonly GroupId[];
 }
 
 /** The holders in one queue or partition, and its Raft group. */
@@ -125,6 +127,7 @@ async function searchGroup(
   search: HolderSearch & { readonly ranges: readonly PlaceRange[] },
 ): Promise<GroupHolders[] | undefined> {
   const { ranges, listed, timeoutMs = READ_TIMEOUT_MS } = search;
+  if (search.skipped?.includes(group) === true) return undefined;
   const queues = new Map<number, GroupHolders>();
   for (let at = 0; at < ranges.length; at += HOLDER_PARENTS_MAX) {
     const scope = { kind: "places", ranges: ranges.slice(at, at + HOLDER_PARENTS_MAX) } as const;

@@ -16,7 +16,7 @@ import type { Message } from "@bufbuild/protobuf";
  * Describes the file kqueuey/v1/jobs.proto.
  */
 export const file_kqueuey_v1_jobs: GenFile = /*@__PURE__*/
-  fileDesc("ChVrcXVldWV5L3YxL2pvYnMucHJvdG8SCmtxdWV1ZXkudjEi7wEKFENhbmNlbE1lc3NhZ2VSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhQKCm1lc3NhZ2VfaWQYAiABKAlIABIOCgRzbG90GAMgASgJSAASGgoQZGVkdXBsaWNhdGlvbl9pZBgGIAEoCUgAEg8KB3J1bm5pbmcYBCABKAgSEAoIc2VxdWVuY2UYBSABKAQSNwoJc2VsZWN0aW9uGAcgASgLMh8ua3F1ZXVleS52MS5EZWFkTGV0dGVyU2VsZWN0aW9uSAGIAQESEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZ0YXJnZXRCDAoKX3NlbGVjdGlvbiKDAQoVQ2FuY2VsTWVzc2FnZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhAKCGdyb3VwX2lkGAIgASgJEg8KB3J1bm5pbmcYAyABKAgSFAoMZGVhZF9sZXR0ZXJzGAQgASgIEg4KBmN1cnNvchgFIAEoCRISCgpyZXF1ZXN0X2lkGA8gASgJIlwKFkNhbmNlbE1lc3NhZ2VzUmVzcG9uc2USEQoJY2FuY2VsbGVkGAEgASgNEg8KB3J1bm5pbmcYAiABKA0SDgoGbW92aW5nGAMgASgNEg4KBmN1cnNvchgEIAEoCSJwChNMaXN0Q2hpbGRyZW5SZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhIKCm1lc3NhZ2VfaWQYAiABKAkSEQoJZGVhZF9vbmx5GAMgASgIEhMKC21heF9yZXN1bHRzGAQgASgNEg4KBmN1cnNvchgFIAEoCSJzChRMaXN0Q2hpbGRyZW5SZXNwb25zZRIjCghjaGlsZHJlbhgBIAMoCzIRLmtxdWV1ZXkudjEuQ2hpbGQSDgoGY3Vyc29yGAIgASgJEhMKC3VuYXZhaWxhYmxlGAMgASgNEhEKCWZvcmJpZGRlbhgEIAEoDSLPAQoFQ2hpbGQSDQoFcXVldWUYASABKAkSEwoGc291cmNlGAIgASgJSACIAQESEgoKbWVzc2FnZV9pZBgDIAEoCRIQCghzZXF1ZW5jZRgEIAEoBBINCgVzdGF0ZRgFIAEoCRIlCgZwYXJlbnQYBiABKAsyFS5rcXVldWV5LnYxLlBhcmVudFJlZhIuCghjaGlsZHJlbhgHIAEoCzIXLmtxdWV1ZXkudjEuQ2hpbGRDb3VudHNIAYgBAUIJCgdfc291cmNlQgsKCV9jaGlsZHJlbiKDAQoRQ2FuY2VsRmxvd1JlcXVlc3QSDQoFcXVldWUYASABKAkSFAoKbWVzc2FnZV9pZBgCIAEoCUgAEhoKEGRlZHVwbGljYXRpb25faWQYAyABKAlIABIPCgdydW5uaW5nGAQgASgIEhIKCnJlcXVlc3RfaWQYDyABKAlCCAoGdGFyZ2V0IlMKF1JlZHJpdmVDaGlsZHJlblJlc3BvbnNlEhAKCHJlZHJpdmVuGAEgASgNEiYKBGxlZnQYAiADKAsyGC5rcXVldWV5LnYxLkxlZnRNZXNzYWdlcyJOChJDYW5jZWxGbG93UmVzcG9uc2USDwoHb3V0Y29tZRgBIAEoCRITCgtkZXNjZW5kYW50cxgCIAEoDRISCgptZXNzYWdlX2lkGAMgASgJIkMKDEdyb3VwUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIQCghncm91cF9pZBgCIAEoCRISCgpyZXF1ZXN0X2lkGA8gASgJIsEBChVTZXRHcm91cExpbWl0c1JlcXVlc3QSDQoFcXVldWUYASABKAkSPQoGZ3JvdXBzGAIgAygLMi0ua3F1ZXVleS52MS5TZXRHcm91cExpbWl0c1JlcXVlc3QuR3JvdXBzRW50cnkSEgoKcmVxdWVzdF9pZBgPIAEoCRpGCgtHcm91cHNFbnRyeRILCgNrZXkYASABKAkSJgoFdmFsdWUYAiABKAsyFy5rcXVldWV5LnYxLkxpbWl0Q2hhbmdlOgI4ASKfAQoLTGltaXRDaGFuZ2USFgoJaW5fZmxpZ2h0GAEgASgNSACIAQESIwoEcmF0ZRgCIAEoCzIQLmtxdWV1ZXkudjEuUmF0ZUgBiAEBEhgKEHJlbW92ZV9pbl9mbGlnaHQYAyABKAgSEwoLcmVtb3ZlX3JhdGUYBCABKAgSDQoFcmVzZXQYBSABKAhCDAoKX2luX2ZsaWdodEIHCgVfcmF0ZSIWChRDaGFuZ2VHcm91cHNSZXNwb25zZSLkAQoYUmVzY2hlZHVsZU1lc3NhZ2VSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhQKCm1lc3NhZ2VfaWQYAiABKAlIABIOCgRzbG90GAMgASgJSAASGgoQZGVkdXBsaWNhdGlvbl9pZBgGIAEoCUgAEhAKCGRlbGF5X21zGAQgASgNEhoKDWxvbmdfZGVsYXlfbXMYBSABKARIAYgBARIZChFhY2NlcHRfaW5jb21wbGV0ZRgHIAEoCBISCgpyZXF1ZXN0X2lkGA8gASgJQggKBnRhcmdldEIQCg5fbG9uZ19kZWxheV9tcyKlAQoTUmV0cnlNZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRISCgptZXNzYWdlX2lkGAIgASgJEjcKCXNlbGVjdGlvbhgDIAEoCzIfLmtxdWV1ZXkudjEuRGVhZExldHRlclNlbGVjdGlvbkgAiAEBEhAKCHNlcXVlbmNlGAQgASgEEhIKCnJlcXVlc3RfaWQYDyABKAlCDAoKX3NlbGVjdGlvbiJxChhEZWxldGVEZWFkTGV0dGVyc1JlcXVlc3QSMgoJc2VsZWN0aW9uGAEgASgLMh8ua3F1ZXVleS52MS5EZWFkTGV0dGVyU2VsZWN0aW9uEg0KBWFmdGVyGAIgASgEEhIKCnJlcXVlc3RfaWQYDyABKAkifAoZRGVsZXRlRGVhZExldHRlcnNSZXNwb25zZRIPCgdkZWxldGVkGAEgASgNEiYKBGxlZnQYAiADKAsyGC5rcXVldWV5LnYxLkxlZnRNZXNzYWdlcxIXCgpuZXh0X2FmdGVyGAMgASgESACIAQFCDQoLX25leHRfYWZ0ZXIiKAoVQ2hhbmdlTWVzc2FnZVJlc3BvbnNlEg8KB291dGNvbWUYASABKAkiwAEKD0NvbXBsZXRlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIWCg5yZWNlaXB0X2hhbmRsZRgCIAEoCRIOCgR0ZXh0GAMgASgJSAASDgoEZGF0YRgEIAEoDEgAEhkKD29taXNzaW9uX3JlYXNvbhgGIAEoCUgAEi0KCG1lc3NhZ2VzGAUgAygLMhsua3F1ZXVleS52MS5Gb2xsb3dVcE1lc3NhZ2USEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZyZXN1bHQiWAoPRm9sbG93VXBNZXNzYWdlEg0KBXF1ZXVlGAEgASgJEicKB21lc3NhZ2UYAiABKAsyFi5rcXVldWV5LnYxLk5ld01lc3NhZ2USDQoFdG9waWMYAyABKAkiOAoQQ29tcGxldGVSZXNwb25zZRIPCgdvdXRjb21lGAEgASgJEhMKC21lc3NhZ2VfaWRzGAIgAygJImUKFENvbXBsZXRlQmF0Y2hSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEioKB2VudHJpZXMYAiADKAsyGS5rcXVldWV5LnYxLkNvbXBsZXRlRW50cnkSEgoKcmVxdWVzdF9pZBgPIAEoCSKvAQoNQ29tcGxldGVFbnRyeRIWCg5yZWNlaXB0X2hhbmRsZRgCIAEoCRIOCgR0ZXh0GAMgASgJSAASDgoEZGF0YRgEIAEoDEgAEhkKD29taXNzaW9uX3JlYXNvbhgGIAEoCUgAEi0KCG1lc3NhZ2VzGAUgAygLMhsua3F1ZXVleS52MS5Gb2xsb3dVcE1lc3NhZ2USEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZyZXN1bHQiRAoVQ29tcGxldGVCYXRjaFJlc3BvbnNlEisKB3Jlc3VsdHMYASADKAsyGi5rcXVldWV5LnYxLkNvbXBsZXRlUmVzdWx0Im0KDkNvbXBsZXRlUmVzdWx0Eg8KB291dGNvbWUYASABKAkSEwoLbWVzc2FnZV9pZHMYAiADKAkSKwoFZXJyb3IYAyABKAsyFy5rcXVldWV5LnYxLkVycm9yRGV0YWlsSACIAQFCCAoGX2Vycm9yImkKEEdldFJlc3VsdFJlcXVlc3QSDQoFcXVldWUYASABKAkSEgoKbWVzc2FnZV9pZBgCIAEoCRIPCgd3YWl0X21zGAMgASgNEhMKC21lc3NhZ2VfaWRzGAQgAygJEgwKBHNsb3QYBSABKAkipAIKEUdldFJlc3VsdFJlc3BvbnNlEg4KBnN0YXR1cxgBIAEoCRIOCgR0ZXh0GAIgASgJSAASDgoEZGF0YRgDIAEoDEgAEhUKCHByb2dyZXNzGAQgASgJSAGIAQESFAoHZmFpbHVyZRgFIAEoCUgCiAEBEioKB3Jlc3VsdHMYBiADKAsyGS5rcXVldWV5LnYxLk1lc3NhZ2VSZXN1bHQSFwoKbWVzc2FnZV9pZBgHIAEoCUgDiAEBEi4KCGNoaWxkcmVuGAggASgLMhcua3F1ZXVleS52MS5DaGlsZENvdW50c0gEiAEBQggKBnJlc3VsdEILCglfcHJvZ3Jlc3NCCgoIX2ZhaWx1cmVCDQoLX21lc3NhZ2VfaWRCCwoJX2NoaWxkcmVuIuABCg1NZXNzYWdlUmVzdWx0Eg4KBnN0YXR1cxgBIAEoCRIOCgR0ZXh0GAIgASgJSAASDgoEZGF0YRgDIAEoDEgAEhUKCHByb2dyZXNzGAQgASgJSAGIAQESFAoHZmFpbHVyZRgFIAEoCUgCiAEBEhIKCm1lc3NhZ2VfaWQYBiABKAkSLgoIY2hpbGRyZW4YCCABKAsyFy5rcXVldWV5LnYxLkNoaWxkQ291bnRzSAOIAQFCCAoGcmVzdWx0QgsKCV9wcm9ncmVzc0IKCghfZmFpbHVyZUILCglfY2hpbGRyZW4inwEKElNjaGVkdWxlRGVmaW5pdGlvbhIOCgRjcm9uGAEgASgJSAASEgoIZXZlcnlfbXMYAiABKA1IABIRCgl0aW1lX3pvbmUYAyABKAkSJwoHbWVzc2FnZRgEIAEoCzIWLmtxdWV1ZXkudjEuTmV3TWVzc2FnZRIOCgZtaXNzZWQYBSABKAkSDwoHb3ZlcmxhcBgGIAEoCUIICgZ0aW1pbmcivQEKCFNjaGVkdWxlEgwKBG5hbWUYASABKAkSMgoKZGVmaW5pdGlvbhgCIAEoCzIeLmtxdWV1ZXkudjEuU2NoZWR1bGVEZWZpbml0aW9uEhEKCWlzX3BhdXNlZBgDIAEoCBIUCgxuZXh0X3J1bnNfbXMYBCADKAQSGAoLbGFzdF9ydW5fbXMYBSABKARIAIgBARISCgVxdWV1ZRgKIAEoCUgBiAEBQg4KDF9sYXN0X3J1bl9tc0IICgZfcXVldWUikgEKElB1dFNjaGVkdWxlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIMCgRuYW1lGAIgASgJEjIKCmRlZmluaXRpb24YAyABKAsyHi5rcXVldWV5LnYxLlNjaGVkdWxlRGVmaW5pdGlvbhIXCg9vbmx5X2lmX21pc3NpbmcYBCABKAgSEgoKcmVxdWVzdF9pZBgPIAEoCSJgChNQdXRTY2hlZHVsZVJlc3BvbnNlEg8KB291dGNvbWUYASABKAkSKwoIc2NoZWR1bGUYAiABKAsyFC5rcXVldWV5LnYxLlNjaGVkdWxlSACIAQFCCwoJX3NjaGVkdWxlIlEKFExpc3RTY2hlZHVsZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEg0KBWFmdGVyGAIgASgJEg0KBWxpbWl0GAMgASgNEgwKBG5hbWUYBCABKAkiaAoVTGlzdFNjaGVkdWxlc1Jlc3BvbnNlEicKCXNjaGVkdWxlcxgBIAMoCzIULmtxdWV1ZXkudjEuU2NoZWR1bGUSFwoKbmV4dF9hZnRlchgCIAEoCUgAiAEBQg0KC19uZXh0X2FmdGVyIkIKD1NjaGVkdWxlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIMCgRuYW1lGAIgASgJEhIKCnJlcXVlc3RfaWQYDyABKAkiKQoWQ2hhbmdlU2NoZWR1bGVSZXNwb25zZRIPCgdjaGFuZ2VkGAEgASgIIikKE1J1blNjaGVkdWxlUmVzcG9uc2USEgoKbWVzc2FnZV9pZBgBIAEoCSJEChVFeHBvcnRNZXNzYWdlc1JlcXVlc3QSDQoFcXVldWUYASABKAkSDQoFYWZ0ZXIYAiABKAkSDQoFbGltaXQYAyABKA0iggEKFkV4cG9ydE1lc3NhZ2VzUmVzcG9uc2USLQoIbWVzc2FnZXMYASADKAsyGy5rcXVldWV5LnYxLkV4cG9ydGVkTWVzc2FnZRIXCgpuZXh0X2FmdGVyGAIgASgJSACIAQESEQoJaXNfcGF1c2VkGAMgASgIQg0KC19uZXh0X2FmdGVyIo0CCg9FeHBvcnRlZE1lc3NhZ2USEgoKbWVzc2FnZV9pZBgBIAEoCRIOCgZoYW5kbGUYAiABKAkSFQoIb2JzdGFjbGUYAyABKAlIAIgBARInCgdtZXNzYWdlGAQgASgLMhYua3F1ZXVleS52MS5OZXdNZXNzYWdlEh0KEGRlZHVwbGljYXRpb25faWQYBSABKAlIAYgBARIUCgdmYWlsdXJlGAYgASgJSAKIAQESKQoFb3JkZXIYByABKAsyFS5rcXVldWV5LnYxLlNlbmRPcmRlckgDiAEBQgsKCV9vYnN0YWNsZUITChFfZGVkdXBsaWNhdGlvbl9pZEIKCghfZmFpbHVyZUIICgZfb3JkZXIiLQoJU2VuZE9yZGVyEg4KBnNvdXJjZRgBIAEoBBIQCghzZXF1ZW5jZRgCIAEoBCJVChVJbXBvcnRNZXNzYWdlc1JlcXVlc3QSDQoFcXVldWUYASABKAkSLQoIbWVzc2FnZXMYAiADKAsyGy5rcXVldWV5LnYxLkltcG9ydGVkTWVzc2FnZSKCAQoPSW1wb3J0ZWRNZXNzYWdlEhEKCWltcG9ydF9pZBgBIAEoCRInCgdtZXNzYWdlGAIgASgLMhYua3F1ZXVleS52MS5OZXdNZXNzYWdlEikKBW9yZGVyGAMgASgLMhUua3F1ZXVleS52MS5TZW5kT3JkZXJIAIgBAUIICgZfb3JkZXIiQwoWSW1wb3J0TWVzc2FnZXNSZXNwb25zZRIpCgdyZXN1bHRzGAEgAygLMhgua3F1ZXVleS52MS5JbXBvcnRSZXN1bHQiRwoMSW1wb3J0UmVzdWx0Eg8KB291dGNvbWUYASABKAkSFwoKbWVzc2FnZV9pZBgCIAEoCUgAiAEBQg0KC19tZXNzYWdlX2lkIkMKEUxvY2tFeHBvcnRSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhAKCGV4cGVjdGVkGAIgASgJEg0KBXRva2VuGAMgASgJIiMKEkxvY2tFeHBvcnRSZXNwb25zZRINCgV0b2tlbhgBIAEoCSI3ChVSZW1vdmVNZXNzYWdlc1JlcXVlc3QSDQoFcXVldWUYASABKAkSDwoHaGFuZGxlcxgCIAMoCSIYChZSZW1vdmVNZXNzYWdlc1Jlc3BvbnNlMrIOCgpKb2JTZXJ2aWNlElQKDUNhbmNlbE1lc3NhZ2USIC5rcXVldWV5LnYxLkNhbmNlbE1lc3NhZ2VSZXF1ZXN0GiEua3F1ZXVleS52MS5DaGFuZ2VNZXNzYWdlUmVzcG9uc2USVwoOQ2FuY2VsTWVzc2FnZXMSIS5rcXVldWV5LnYxLkNhbmNlbE1lc3NhZ2VzUmVxdWVzdBoiLmtxdWV1ZXkudjEuQ2FuY2VsTWVzc2FnZXNSZXNwb25zZRJLCgpDYW5jZWxGbG93Eh0ua3F1ZXVleS52MS5DYW5jZWxGbG93UmVxdWVzdBoeLmtxdWV1ZXkudjEuQ2FuY2VsRmxvd1Jlc3BvbnNlElwKEVJlc2NoZWR1bGVNZXNzYWdlEiQua3F1ZXVleS52MS5SZXNjaGVkdWxlTWVzc2FnZVJlcXVlc3QaIS5rcXVldWV5LnYxLkNoYW5nZU1lc3NhZ2VSZXNwb25zZRJSCgxSZXRyeU1lc3NhZ2USHy5rcXVldWV5LnYxLlJldHJ5TWVzc2FnZVJlcXVlc3QaIS5rcXVldWV5LnYxLkNoYW5nZU1lc3NhZ2VSZXNwb25zZRJgChFEZWxldGVEZWFkTGV0dGVycxIkLmtxdWV1ZXkudjEuRGVsZXRlRGVhZExldHRlcnNSZXF1ZXN0GiUua3F1ZXVleS52MS5EZWxldGVEZWFkTGV0dGVyc1Jlc3BvbnNlEkUKCENvbXBsZXRlEhsua3F1ZXVleS52MS5Db21wbGV0ZVJlcXVlc3QaHC5rcXVldWV5LnYxLkNvbXBsZXRlUmVzcG9uc2USVAoNQ29tcGxldGVCYXRjaBIgLmtxdWV1ZXkudjEuQ29tcGxldGVCYXRjaFJlcXVlc3QaIS5rcXVldWV5LnYxLkNvbXBsZXRlQmF0Y2hSZXNwb25zZRJICglHZXRSZXN1bHQSHC5rcXVldWV5LnYxLkdldFJlc3VsdFJlcXVlc3QaHS5rcXVldWV5LnYxLkdldFJlc3VsdFJlc3BvbnNlEk4KC1B1dFNjaGVkdWxlEh4ua3F1ZXVleS52MS5QdXRTY2hlZHVsZVJlcXVlc3QaHy5rcXVldWV5LnYxLlB1dFNjaGVkdWxlUmVzcG9uc2USVAoNTGlzdFNjaGVkdWxlcxIgLmtxdWV1ZXkudjEuTGlzdFNjaGVkdWxlc1JlcXVlc3QaIS5rcXVldWV5LnYxLkxpc3RTY2hlZHVsZXNSZXNwb25zZRJRCg5EZWxldGVTY2hlZHVsZRIbLmtxdWV1ZXkudjEuU2NoZWR1bGVSZXF1ZXN0GiIua3F1ZXVleS52MS5DaGFuZ2VTY2hlZHVsZVJlc3BvbnNlElAKDVBhdXNlU2NoZWR1bGUSGy5rcXVldWV5LnYxLlNjaGVkdWxlUmVxdWVzdBoiLmtxdWV1ZXkudjEuQ2hhbmdlU2NoZWR1bGVSZXNwb25zZRJRCg5SZXN1bWVTY2hlZHVsZRIbLmtxdWV1ZXkudjEuU2NoZWR1bGVSZXF1ZXN0GiIua3F1ZXVleS52MS5DaGFuZ2VTY2hlZHVsZVJlc3BvbnNlEksKC1J1blNjaGVkdWxlEhsua3F1ZXVleS52MS5TY2hlZHVsZVJlcXVlc3QaHy5rcXVldWV5LnYxLlJ1blNjaGVkdWxlUmVzcG9uc2USSAoKUGF1c2VHcm91cBIYLmtxdWV1ZXkudjEuR3JvdXBSZXF1ZXN0GiAua3F1ZXVleS52MS5DaGFuZ2VHcm91cHNSZXNwb25zZRJJCgtSZXN1bWVHcm91cBIYLmtxdWV1ZXkudjEuR3JvdXBSZXF1ZXN0GiAua3F1ZXVleS52MS5DaGFuZ2VHcm91cHNSZXNwb25zZRJVCg5TZXRHcm91cExpbWl0cxIhLmtxdWV1ZXkudjEuU2V0R3JvdXBMaW1pdHNSZXF1ZXN0GiAua3F1ZXVleS52MS5DaGFuZ2VHcm91cHNSZXNwb25zZRJXCg5FeHBvcnRNZXNzYWdlcxIhLmtxdWV1ZXkudjEuRXhwb3J0TWVzc2FnZXNSZXF1ZXN0GiIua3F1ZXVleS52MS5FeHBvcnRNZXNzYWdlc1Jlc3BvbnNlElcKDlJlbW92ZU1lc3NhZ2VzEiEua3F1ZXVleS52MS5SZW1vdmVNZXNzYWdlc1JlcXVlc3QaIi5rcXVldWV5LnYxLlJlbW92ZU1lc3NhZ2VzUmVzcG9uc2USVwoOSW1wb3J0TWVzc2FnZXMSIS5rcXVldWV5LnYxLkltcG9ydE1lc3NhZ2VzUmVxdWVzdBoiLmtxdWV1ZXkudjEuSW1wb3J0TWVzc2FnZXNSZXNwb25zZRJLCgpMb2NrRXhwb3J0Eh0ua3F1ZXVleS52MS5Mb2NrRXhwb3J0UmVxdWVzdBoeLmtxdWV1ZXkudjEuTG9ja0V4cG9ydFJlc3BvbnNlQhZaFGtxdWV1ZXkvdjE7a3F1ZXVleXYxYgZwcm90bzM", [file_kqueuey_v1_error, file_kqueuey_v1_job_types, file_kqueuey_v1_queue]);
+  fileDesc("ChVrcXVldWV5L3YxL2pvYnMucHJvdG8SCmtxdWV1ZXkudjEi7wEKFENhbmNlbE1lc3NhZ2VSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhQKCm1lc3NhZ2VfaWQYAiABKAlIABIOCgRzbG90GAMgASgJSAASGgoQZGVkdXBsaWNhdGlvbl9pZBgGIAEoCUgAEg8KB3J1bm5pbmcYBCABKAgSEAoIc2VxdWVuY2UYBSABKAQSNwoJc2VsZWN0aW9uGAcgASgLMh8ua3F1ZXVleS52MS5EZWFkTGV0dGVyU2VsZWN0aW9uSAGIAQESEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZ0YXJnZXRCDAoKX3NlbGVjdGlvbiKDAQoVQ2FuY2VsTWVzc2FnZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhAKCGdyb3VwX2lkGAIgASgJEg8KB3J1bm5pbmcYAyABKAgSFAoMZGVhZF9sZXR0ZXJzGAQgASgIEg4KBmN1cnNvchgFIAEoCRISCgpyZXF1ZXN0X2lkGA8gASgJIlwKFkNhbmNlbE1lc3NhZ2VzUmVzcG9uc2USEQoJY2FuY2VsbGVkGAEgASgNEg8KB3J1bm5pbmcYAiABKA0SDgoGbW92aW5nGAMgASgNEg4KBmN1cnNvchgEIAEoCSJwChNMaXN0Q2hpbGRyZW5SZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhIKCm1lc3NhZ2VfaWQYAiABKAkSEQoJZGVhZF9vbmx5GAMgASgIEhMKC21heF9yZXN1bHRzGAQgASgNEg4KBmN1cnNvchgFIAEoCSJzChRMaXN0Q2hpbGRyZW5SZXNwb25zZRIjCghjaGlsZHJlbhgBIAMoCzIRLmtxdWV1ZXkudjEuQ2hpbGQSDgoGY3Vyc29yGAIgASgJEhMKC3VuYXZhaWxhYmxlGAMgASgNEhEKCWZvcmJpZGRlbhgEIAEoDSLPAQoFQ2hpbGQSDQoFcXVldWUYASABKAkSEwoGc291cmNlGAIgASgJSACIAQESEgoKbWVzc2FnZV9pZBgDIAEoCRIQCghzZXF1ZW5jZRgEIAEoBBINCgVzdGF0ZRgFIAEoCRIlCgZwYXJlbnQYBiABKAsyFS5rcXVldWV5LnYxLlBhcmVudFJlZhIuCghjaGlsZHJlbhgHIAEoCzIXLmtxdWV1ZXkudjEuQ2hpbGRDb3VudHNIAYgBAUIJCgdfc291cmNlQgsKCV9jaGlsZHJlbiKDAQoRQ2FuY2VsRmxvd1JlcXVlc3QSDQoFcXVldWUYASABKAkSFAoKbWVzc2FnZV9pZBgCIAEoCUgAEhoKEGRlZHVwbGljYXRpb25faWQYAyABKAlIABIPCgdydW5uaW5nGAQgASgIEhIKCnJlcXVlc3RfaWQYDyABKAlCCAoGdGFyZ2V0Il8KFlJlZHJpdmVDaGlsZHJlblJlcXVlc3QSDQoFcXVldWUYASABKAkSEgoKbWVzc2FnZV9pZBgCIAEoCRIOCgZjdXJzb3IYAyABKAkSEgoKcmVxdWVzdF9pZBgPIAEoCSJjChdSZWRyaXZlQ2hpbGRyZW5SZXNwb25zZRIQCghyZWRyaXZlbhgBIAEoDRImCgRsZWZ0GAIgAygLMhgua3F1ZXVleS52MS5MZWZ0TWVzc2FnZXMSDgoGY3Vyc29yGAMgASgJIlkKFENvdW50Q2hpbGRyZW5SZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEjIKCXNlbGVjdGlvbhgCIAEoCzIfLmtxdWV1ZXkudjEuRGVhZExldHRlclNlbGVjdGlvbiJiChVDb3VudENoaWxkcmVuUmVzcG9uc2USDQoFY291bnQYASABKA0SEgoKaXNfcGFydGlhbBgCIAEoCBImCgdwYXJlbnRzGAMgAygLMhUua3F1ZXVleS52MS5QYXJlbnRSZWYiTgoSQ2FuY2VsRmxvd1Jlc3BvbnNlEg8KB291dGNvbWUYASABKAkSEwoLZGVzY2VuZGFudHMYAiABKA0SEgoKbWVzc2FnZV9pZBgDIAEoCSJDCgxHcm91cFJlcXVlc3QSDQoFcXVldWUYASABKAkSEAoIZ3JvdXBfaWQYAiABKAkSEgoKcmVxdWVzdF9pZBgPIAEoCSLBAQoVU2V0R3JvdXBMaW1pdHNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEj0KBmdyb3VwcxgCIAMoCzItLmtxdWV1ZXkudjEuU2V0R3JvdXBMaW1pdHNSZXF1ZXN0Lkdyb3Vwc0VudHJ5EhIKCnJlcXVlc3RfaWQYDyABKAkaRgoLR3JvdXBzRW50cnkSCwoDa2V5GAEgASgJEiYKBXZhbHVlGAIgASgLMhcua3F1ZXVleS52MS5MaW1pdENoYW5nZToCOAEinwEKC0xpbWl0Q2hhbmdlEhYKCWluX2ZsaWdodBgBIAEoDUgAiAEBEiMKBHJhdGUYAiABKAsyEC5rcXVldWV5LnYxLlJhdGVIAYgBARIYChByZW1vdmVfaW5fZmxpZ2h0GAMgASgIEhMKC3JlbW92ZV9yYXRlGAQgASgIEg0KBXJlc2V0GAUgASgIQgwKCl9pbl9mbGlnaHRCBwoFX3JhdGUiFgoUQ2hhbmdlR3JvdXBzUmVzcG9uc2Ui5AEKGFJlc2NoZWR1bGVNZXNzYWdlUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIUCgptZXNzYWdlX2lkGAIgASgJSAASDgoEc2xvdBgDIAEoCUgAEhoKEGRlZHVwbGljYXRpb25faWQYBiABKAlIABIQCghkZWxheV9tcxgEIAEoDRIaCg1sb25nX2RlbGF5X21zGAUgASgESAGIAQESGQoRYWNjZXB0X2luY29tcGxldGUYByABKAgSEgoKcmVxdWVzdF9pZBgPIAEoCUIICgZ0YXJnZXRCEAoOX2xvbmdfZGVsYXlfbXMipQEKE1JldHJ5TWVzc2FnZVJlcXVlc3QSDQoFcXVldWUYASABKAkSEgoKbWVzc2FnZV9pZBgCIAEoCRI3CglzZWxlY3Rpb24YAyABKAsyHy5rcXVldWV5LnYxLkRlYWRMZXR0ZXJTZWxlY3Rpb25IAIgBARIQCghzZXF1ZW5jZRgEIAEoBBISCgpyZXF1ZXN0X2lkGA8gASgJQgwKCl9zZWxlY3Rpb24icQoYRGVsZXRlRGVhZExldHRlcnNSZXF1ZXN0EjIKCXNlbGVjdGlvbhgBIAEoCzIfLmtxdWV1ZXkudjEuRGVhZExldHRlclNlbGVjdGlvbhINCgVhZnRlchgCIAEoBBISCgpyZXF1ZXN0X2lkGA8gASgJInwKGURlbGV0ZURlYWRMZXR0ZXJzUmVzcG9uc2USDwoHZGVsZXRlZBgBIAEoDRImCgRsZWZ0GAIgAygLMhgua3F1ZXVleS52MS5MZWZ0TWVzc2FnZXMSFwoKbmV4dF9hZnRlchgDIAEoBEgAiAEBQg0KC19uZXh0X2FmdGVyIigKFUNoYW5nZU1lc3NhZ2VSZXNwb25zZRIPCgdvdXRjb21lGAEgASgJIsABCg9Db21wbGV0ZVJlcXVlc3QSDQoFcXVldWUYASABKAkSFgoOcmVjZWlwdF9oYW5kbGUYAiABKAkSDgoEdGV4dBgDIAEoCUgAEg4KBGRhdGEYBCABKAxIABIZCg9vbWlzc2lvbl9yZWFzb24YBiABKAlIABItCghtZXNzYWdlcxgFIAMoCzIbLmtxdWV1ZXkudjEuRm9sbG93VXBNZXNzYWdlEhIKCnJlcXVlc3RfaWQYDyABKAlCCAoGcmVzdWx0IlgKD0ZvbGxvd1VwTWVzc2FnZRINCgVxdWV1ZRgBIAEoCRInCgdtZXNzYWdlGAIgASgLMhYua3F1ZXVleS52MS5OZXdNZXNzYWdlEg0KBXRvcGljGAMgASgJIjgKEENvbXBsZXRlUmVzcG9uc2USDwoHb3V0Y29tZRgBIAEoCRITCgttZXNzYWdlX2lkcxgCIAMoCSJlChRDb21wbGV0ZUJhdGNoUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIqCgdlbnRyaWVzGAIgAygLMhkua3F1ZXVleS52MS5Db21wbGV0ZUVudHJ5EhIKCnJlcXVlc3RfaWQYDyABKAkirwEKDUNvbXBsZXRlRW50cnkSFgoOcmVjZWlwdF9oYW5kbGUYAiABKAkSDgoEdGV4dBgDIAEoCUgAEg4KBGRhdGEYBCABKAxIABIZCg9vbWlzc2lvbl9yZWFzb24YBiABKAlIABItCghtZXNzYWdlcxgFIAMoCzIbLmtxdWV1ZXkudjEuRm9sbG93VXBNZXNzYWdlEhIKCnJlcXVlc3RfaWQYDyABKAlCCAoGcmVzdWx0IkQKFUNvbXBsZXRlQmF0Y2hSZXNwb25zZRIrCgdyZXN1bHRzGAEgAygLMhoua3F1ZXVleS52MS5Db21wbGV0ZVJlc3VsdCJtCg5Db21wbGV0ZVJlc3VsdBIPCgdvdXRjb21lGAEgASgJEhMKC21lc3NhZ2VfaWRzGAIgAygJEisKBWVycm9yGAMgASgLMhcua3F1ZXVleS52MS5FcnJvckRldGFpbEgAiAEBQggKBl9lcnJvciJpChBHZXRSZXN1bHRSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEhIKCm1lc3NhZ2VfaWQYAiABKAkSDwoHd2FpdF9tcxgDIAEoDRITCgttZXNzYWdlX2lkcxgEIAMoCRIMCgRzbG90GAUgASgJIqQCChFHZXRSZXN1bHRSZXNwb25zZRIOCgZzdGF0dXMYASABKAkSDgoEdGV4dBgCIAEoCUgAEg4KBGRhdGEYAyABKAxIABIVCghwcm9ncmVzcxgEIAEoCUgBiAEBEhQKB2ZhaWx1cmUYBSABKAlIAogBARIqCgdyZXN1bHRzGAYgAygLMhkua3F1ZXVleS52MS5NZXNzYWdlUmVzdWx0EhcKCm1lc3NhZ2VfaWQYByABKAlIA4gBARIuCghjaGlsZHJlbhgIIAEoCzIXLmtxdWV1ZXkudjEuQ2hpbGRDb3VudHNIBIgBAUIICgZyZXN1bHRCCwoJX3Byb2dyZXNzQgoKCF9mYWlsdXJlQg0KC19tZXNzYWdlX2lkQgsKCV9jaGlsZHJlbiLgAQoNTWVzc2FnZVJlc3VsdBIOCgZzdGF0dXMYASABKAkSDgoEdGV4dBgCIAEoCUgAEg4KBGRhdGEYAyABKAxIABIVCghwcm9ncmVzcxgEIAEoCUgBiAEBEhQKB2ZhaWx1cmUYBSABKAlIAogBARISCgptZXNzYWdlX2lkGAYgASgJEi4KCGNoaWxkcmVuGAggASgLMhcua3F1ZXVleS52MS5DaGlsZENvdW50c0gDiAEBQggKBnJlc3VsdEILCglfcHJvZ3Jlc3NCCgoIX2ZhaWx1cmVCCwoJX2NoaWxkcmVuIp8BChJTY2hlZHVsZURlZmluaXRpb24SDgoEY3JvbhgBIAEoCUgAEhIKCGV2ZXJ5X21zGAIgASgNSAASEQoJdGltZV96b25lGAMgASgJEicKB21lc3NhZ2UYBCABKAsyFi5rcXVldWV5LnYxLk5ld01lc3NhZ2USDgoGbWlzc2VkGAUgASgJEg8KB292ZXJsYXAYBiABKAlCCAoGdGltaW5nIr0BCghTY2hlZHVsZRIMCgRuYW1lGAEgASgJEjIKCmRlZmluaXRpb24YAiABKAsyHi5rcXVldWV5LnYxLlNjaGVkdWxlRGVmaW5pdGlvbhIRCglpc19wYXVzZWQYAyABKAgSFAoMbmV4dF9ydW5zX21zGAQgAygEEhgKC2xhc3RfcnVuX21zGAUgASgESACIAQESEgoFcXVldWUYCiABKAlIAYgBAUIOCgxfbGFzdF9ydW5fbXNCCAoGX3F1ZXVlIpIBChJQdXRTY2hlZHVsZVJlcXVlc3QSDQoFcXVldWUYASABKAkSDAoEbmFtZRgCIAEoCRIyCgpkZWZpbml0aW9uGAMgASgLMh4ua3F1ZXVleS52MS5TY2hlZHVsZURlZmluaXRpb24SFwoPb25seV9pZl9taXNzaW5nGAQgASgIEhIKCnJlcXVlc3RfaWQYDyABKAkiYAoTUHV0U2NoZWR1bGVSZXNwb25zZRIPCgdvdXRjb21lGAEgASgJEisKCHNjaGVkdWxlGAIgASgLMhQua3F1ZXVleS52MS5TY2hlZHVsZUgAiAEBQgsKCV9zY2hlZHVsZSJRChRMaXN0U2NoZWR1bGVzUmVxdWVzdBINCgVxdWV1ZRgBIAEoCRINCgVhZnRlchgCIAEoCRINCgVsaW1pdBgDIAEoDRIMCgRuYW1lGAQgASgJImgKFUxpc3RTY2hlZHVsZXNSZXNwb25zZRInCglzY2hlZHVsZXMYASADKAsyFC5rcXVldWV5LnYxLlNjaGVkdWxlEhcKCm5leHRfYWZ0ZXIYAiABKAlIAIgBAUINCgtfbmV4dF9hZnRlciJCCg9TY2hlZHVsZVJlcXVlc3QSDQoFcXVldWUYASABKAkSDAoEbmFtZRgCIAEoCRISCgpyZXF1ZXN0X2lkGA8gASgJIikKFkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USDwoHY2hhbmdlZBgBIAEoCCIpChNSdW5TY2hlZHVsZVJlc3BvbnNlEhIKCm1lc3NhZ2VfaWQYASABKAkiRAoVRXhwb3J0TWVzc2FnZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEg0KBWFmdGVyGAIgASgJEg0KBWxpbWl0GAMgASgNIoIBChZFeHBvcnRNZXNzYWdlc1Jlc3BvbnNlEi0KCG1lc3NhZ2VzGAEgAygLMhsua3F1ZXVleS52MS5FeHBvcnRlZE1lc3NhZ2USFwoKbmV4dF9hZnRlchgCIAEoCUgAiAEBEhEKCWlzX3BhdXNlZBgDIAEoCEINCgtfbmV4dF9hZnRlciKNAgoPRXhwb3J0ZWRNZXNzYWdlEhIKCm1lc3NhZ2VfaWQYASABKAkSDgoGaGFuZGxlGAIgASgJEhUKCG9ic3RhY2xlGAMgASgJSACIAQESJwoHbWVzc2FnZRgEIAEoCzIWLmtxdWV1ZXkudjEuTmV3TWVzc2FnZRIdChBkZWR1cGxpY2F0aW9uX2lkGAUgASgJSAGIAQESFAoHZmFpbHVyZRgGIAEoCUgCiAEBEikKBW9yZGVyGAcgASgLMhUua3F1ZXVleS52MS5TZW5kT3JkZXJIA4gBAUILCglfb2JzdGFjbGVCEwoRX2RlZHVwbGljYXRpb25faWRCCgoIX2ZhaWx1cmVCCAoGX29yZGVyIi0KCVNlbmRPcmRlchIOCgZzb3VyY2UYASABKAQSEAoIc2VxdWVuY2UYAiABKAQiVQoVSW1wb3J0TWVzc2FnZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEi0KCG1lc3NhZ2VzGAIgAygLMhsua3F1ZXVleS52MS5JbXBvcnRlZE1lc3NhZ2UiggEKD0ltcG9ydGVkTWVzc2FnZRIRCglpbXBvcnRfaWQYASABKAkSJwoHbWVzc2FnZRgCIAEoCzIWLmtxdWV1ZXkudjEuTmV3TWVzc2FnZRIpCgVvcmRlchgDIAEoCzIVLmtxdWV1ZXkudjEuU2VuZE9yZGVySACIAQFCCAoGX29yZGVyIkMKFkltcG9ydE1lc3NhZ2VzUmVzcG9uc2USKQoHcmVzdWx0cxgBIAMoCzIYLmtxdWV1ZXkudjEuSW1wb3J0UmVzdWx0IkcKDEltcG9ydFJlc3VsdBIPCgdvdXRjb21lGAEgASgJEhcKCm1lc3NhZ2VfaWQYAiABKAlIAIgBAUINCgtfbWVzc2FnZV9pZCJDChFMb2NrRXhwb3J0UmVxdWVzdBINCgVxdWV1ZRgBIAEoCRIQCghleHBlY3RlZBgCIAEoCRINCgV0b2tlbhgDIAEoCSIjChJMb2NrRXhwb3J0UmVzcG9uc2USDQoFdG9rZW4YASABKAkiNwoVUmVtb3ZlTWVzc2FnZXNSZXF1ZXN0Eg0KBXF1ZXVlGAEgASgJEg8KB2hhbmRsZXMYAiADKAkiGAoWUmVtb3ZlTWVzc2FnZXNSZXNwb25zZTK3EAoKSm9iU2VydmljZRJUCg1DYW5jZWxNZXNzYWdlEiAua3F1ZXVleS52MS5DYW5jZWxNZXNzYWdlUmVxdWVzdBohLmtxdWV1ZXkudjEuQ2hhbmdlTWVzc2FnZVJlc3BvbnNlElcKDkNhbmNlbE1lc3NhZ2VzEiEua3F1ZXVleS52MS5DYW5jZWxNZXNzYWdlc1JlcXVlc3QaIi5rcXVldWV5LnYxLkNhbmNlbE1lc3NhZ2VzUmVzcG9uc2USSwoKQ2FuY2VsRmxvdxIdLmtxdWV1ZXkudjEuQ2FuY2VsRmxvd1JlcXVlc3QaHi5rcXVldWV5LnYxLkNhbmNlbEZsb3dSZXNwb25zZRJRCgxMaXN0Q2hpbGRyZW4SHy5rcXVldWV5LnYxLkxpc3RDaGlsZHJlblJlcXVlc3QaIC5rcXVldWV5LnYxLkxpc3RDaGlsZHJlblJlc3BvbnNlEloKD1JlZHJpdmVDaGlsZHJlbhIiLmtxdWV1ZXkudjEuUmVkcml2ZUNoaWxkcmVuUmVxdWVzdBojLmtxdWV1ZXkudjEuUmVkcml2ZUNoaWxkcmVuUmVzcG9uc2USVAoNQ291bnRDaGlsZHJlbhIgLmtxdWV1ZXkudjEuQ291bnRDaGlsZHJlblJlcXVlc3QaIS5rcXVldWV5LnYxLkNvdW50Q2hpbGRyZW5SZXNwb25zZRJcChFSZXNjaGVkdWxlTWVzc2FnZRIkLmtxdWV1ZXkudjEuUmVzY2hlZHVsZU1lc3NhZ2VSZXF1ZXN0GiEua3F1ZXVleS52MS5DaGFuZ2VNZXNzYWdlUmVzcG9uc2USUgoMUmV0cnlNZXNzYWdlEh8ua3F1ZXVleS52MS5SZXRyeU1lc3NhZ2VSZXF1ZXN0GiEua3F1ZXVleS52MS5DaGFuZ2VNZXNzYWdlUmVzcG9uc2USYAoRRGVsZXRlRGVhZExldHRlcnMSJC5rcXVldWV5LnYxLkRlbGV0ZURlYWRMZXR0ZXJzUmVxdWVzdBolLmtxdWV1ZXkudjEuRGVsZXRlRGVhZExldHRlcnNSZXNwb25zZRJFCghDb21wbGV0ZRIbLmtxdWV1ZXkudjEuQ29tcGxldGVSZXF1ZXN0Ghwua3F1ZXVleS52MS5Db21wbGV0ZVJlc3BvbnNlElQKDUNvbXBsZXRlQmF0Y2gSIC5rcXVldWV5LnYxLkNvbXBsZXRlQmF0Y2hSZXF1ZXN0GiEua3F1ZXVleS52MS5Db21wbGV0ZUJhdGNoUmVzcG9uc2USSAoJR2V0UmVzdWx0Ehwua3F1ZXVleS52MS5HZXRSZXN1bHRSZXF1ZXN0Gh0ua3F1ZXVleS52MS5HZXRSZXN1bHRSZXNwb25zZRJOCgtQdXRTY2hlZHVsZRIeLmtxdWV1ZXkudjEuUHV0U2NoZWR1bGVSZXF1ZXN0Gh8ua3F1ZXVleS52MS5QdXRTY2hlZHVsZVJlc3BvbnNlElQKDUxpc3RTY2hlZHVsZXMSIC5rcXVldWV5LnYxLkxpc3RTY2hlZHVsZXNSZXF1ZXN0GiEua3F1ZXVleS52MS5MaXN0U2NoZWR1bGVzUmVzcG9uc2USUQoORGVsZXRlU2NoZWR1bGUSGy5rcXVldWV5LnYxLlNjaGVkdWxlUmVxdWVzdBoiLmtxdWV1ZXkudjEuQ2hhbmdlU2NoZWR1bGVSZXNwb25zZRJQCg1QYXVzZVNjaGVkdWxlEhsua3F1ZXVleS52MS5TY2hlZHVsZVJlcXVlc3QaIi5rcXVldWV5LnYxLkNoYW5nZVNjaGVkdWxlUmVzcG9uc2USUQoOUmVzdW1lU2NoZWR1bGUSGy5rcXVldWV5LnYxLlNjaGVkdWxlUmVxdWVzdBoiLmtxdWV1ZXkudjEuQ2hhbmdlU2NoZWR1bGVSZXNwb25zZRJLCgtSdW5TY2hlZHVsZRIbLmtxdWV1ZXkudjEuU2NoZWR1bGVSZXF1ZXN0Gh8ua3F1ZXVleS52MS5SdW5TY2hlZHVsZVJlc3BvbnNlEkgKClBhdXNlR3JvdXASGC5rcXVldWV5LnYxLkdyb3VwUmVxdWVzdBogLmtxdWV1ZXkudjEuQ2hhbmdlR3JvdXBzUmVzcG9uc2USSQoLUmVzdW1lR3JvdXASGC5rcXVldWV5LnYxLkdyb3VwUmVxdWVzdBogLmtxdWV1ZXkudjEuQ2hhbmdlR3JvdXBzUmVzcG9uc2USVQoOU2V0R3JvdXBMaW1pdHMSIS5rcXVldWV5LnYxLlNldEdyb3VwTGltaXRzUmVxdWVzdBogLmtxdWV1ZXkudjEuQ2hhbmdlR3JvdXBzUmVzcG9uc2USVwoORXhwb3J0TWVzc2FnZXMSIS5rcXVldWV5LnYxLkV4cG9ydE1lc3NhZ2VzUmVxdWVzdBoiLmtxdWV1ZXkudjEuRXhwb3J0TWVzc2FnZXNSZXNwb25zZRJXCg5SZW1vdmVNZXNzYWdlcxIhLmtxdWV1ZXkudjEuUmVtb3ZlTWVzc2FnZXNSZXF1ZXN0GiIua3F1ZXVleS52MS5SZW1vdmVNZXNzYWdlc1Jlc3BvbnNlElcKDkltcG9ydE1lc3NhZ2VzEiEua3F1ZXVleS52MS5JbXBvcnRNZXNzYWdlc1JlcXVlc3QaIi5rcXVldWV5LnYxLkltcG9ydE1lc3NhZ2VzUmVzcG9uc2USSwoKTG9ja0V4cG9ydBIdLmtxdWV1ZXkudjEuTG9ja0V4cG9ydFJlcXVlc3QaHi5rcXVldWV5LnYxLkxvY2tFeHBvcnRSZXNwb25zZUIWWhRrcXVldWV5L3YxO2txdWV1ZXl2MWIGcHJvdG8z", [file_kqueuey_v1_error, file_kqueuey_v1_job_types, file_kqueuey_v1_queue]);
 
 /**
  * @generated from message kqueuey.v1.CancelMessageRequest
@@ -182,7 +182,7 @@ export type ListChildrenResponse = Message<"kqueuey.v1.ListChildrenResponse"> & 
   children: Child[];
 
   /**
-   * Continues the listing. It is empty on the last page.
+   * Continues the listing. It is empty on the last page. An earlier page may have few children or none.
    */
   cursor: string;
 
@@ -192,7 +192,7 @@ export type ListChildrenResponse = Message<"kqueuey.v1.ListChildrenResponse"> & 
   unavailable: number;
 
   /**
-   * The number of children that the listing lacks, because the caller may not inspect their queues.
+   * The number of children that this page lacks, because the caller may not inspect their queues.
    */
   forbidden: number;
 };
@@ -216,14 +216,14 @@ export type Child = Message<"kqueuey.v1.Child"> & {
   queue: string;
 
   /**
-   * For a dead letter, the queue in which it failed.
+   * For a dead letter, the queue in which it failed, unless that is deleted or the caller may not inspect it.
    */
   source?: string | undefined;
 
   messageId: string;
 
   /**
-   * As in a peek of `queue`.
+   * As in a peek of `queue`, or 0 for a follow-up message that is still on its way there.
    */
   sequence: bigint;
 
@@ -233,7 +233,7 @@ export type Child = Message<"kqueuey.v1.Child"> & {
   state: string;
 
   /**
-   * The place that the message holds.
+   * The place that the message holds. Absent if the caller may not inspect the queue of that parent.
    */
   parent?: ParentRef | undefined;
 
@@ -291,15 +291,49 @@ export const CancelFlowRequestSchema: GenMessage<CancelFlowRequest> = /*@__PURE_
   messageDesc(file_kqueuey_v1_jobs, 6);
 
 /**
+ * @generated from message kqueuey.v1.RedriveChildrenRequest
+ */
+export type RedriveChildrenRequest = Message<"kqueuey.v1.RedriveChildrenRequest"> & {
+  /**
+   * The queue to which the parent was sent.
+   */
+  queue: string;
+
+  messageId: string;
+
+  /**
+   * The `cursor` of the previous response for the same parent.
+   */
+  cursor: string;
+
+  requestId: string;
+};
+
+/**
+ * Describes the message kqueuey.v1.RedriveChildrenRequest.
+ * Use `create(RedriveChildrenRequestSchema)` to create a new message.
+ */
+export const RedriveChildrenRequestSchema: GenMessage<RedriveChildrenRequest> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_jobs, 7);
+
+/**
  * @generated from message kqueuey.v1.RedriveChildrenResponse
  */
 export type RedriveChildrenResponse = Message<"kqueuey.v1.RedriveChildrenResponse"> & {
+  /**
+   * The number of letters that this call has redriven. A retry does not count those of an earlier attempt.
+   */
   redriven: number;
 
   /**
-   * The dead letters that have stayed where they are.
+   * The dead letters that this call has left where they are. Add up the counts of all calls.
    */
   left: LeftMessages[];
+
+  /**
+   * Empty once all descendants have been passed. A call may redrive nothing and still not be the last.
+   */
+  cursor: string;
 };
 
 /**
@@ -307,7 +341,50 @@ export type RedriveChildrenResponse = Message<"kqueuey.v1.RedriveChildrenRespons
  * Use `create(RedriveChildrenResponseSchema)` to create a new message.
  */
 export const RedriveChildrenResponseSchema: GenMessage<RedriveChildrenResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 7);
+  messageDesc(file_kqueuey_v1_jobs, 8);
+
+/**
+ * @generated from message kqueuey.v1.CountChildrenRequest
+ */
+export type CountChildrenRequest = Message<"kqueuey.v1.CountChildrenRequest"> & {
+  /**
+   * Give either a queue or a selection.
+   */
+  queue: string;
+
+  selection?: DeadLetterSelection | undefined;
+};
+
+/**
+ * Describes the message kqueuey.v1.CountChildrenRequest.
+ * Use `create(CountChildrenRequestSchema)` to create a new message.
+ */
+export const CountChildrenRequestSchema: GenMessage<CountChildrenRequest> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_jobs, 9);
+
+/**
+ * @generated from message kqueuey.v1.CountChildrenResponse
+ */
+export type CountChildrenResponse = Message<"kqueuey.v1.CountChildrenResponse"> & {
+  count: number;
+
+  /**
+   * Set if the count has stopped at its limit, so that there may be more.
+   */
+  isPartial: boolean;
+
+  /**
+   * Up to three of the parents whose queues the caller may inspect, without an `index`.
+   */
+  parents: ParentRef[];
+};
+
+/**
+ * Describes the message kqueuey.v1.CountChildrenResponse.
+ * Use `create(CountChildrenResponseSchema)` to create a new message.
+ */
+export const CountChildrenResponseSchema: GenMessage<CountChildrenResponse> = /*@__PURE__*/
+  messageDesc(file_kqueuey_v1_jobs, 10);
 
 /**
  * @generated from message kqueuey.v1.CancelFlowResponse
@@ -334,7 +411,7 @@ export type CancelFlowResponse = Message<"kqueuey.v1.CancelFlowResponse"> & {
  * Use `create(CancelFlowResponseSchema)` to create a new message.
  */
 export const CancelFlowResponseSchema: GenMessage<CancelFlowResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 8);
+  messageDesc(file_kqueuey_v1_jobs, 11);
 
 /**
  * @generated from message kqueuey.v1.GroupRequest
@@ -352,7 +429,7 @@ export type GroupRequest = Message<"kqueuey.v1.GroupRequest"> & {
  * Use `create(GroupRequestSchema)` to create a new message.
  */
 export const GroupRequestSchema: GenMessage<GroupRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 9);
+  messageDesc(file_kqueuey_v1_jobs, 12);
 
 /**
  * @generated from message kqueuey.v1.SetGroupLimitsRequest
@@ -373,7 +450,7 @@ export type SetGroupLimitsRequest = Message<"kqueuey.v1.SetGroupLimitsRequest"> 
  * Use `create(SetGroupLimitsRequestSchema)` to create a new message.
  */
 export const SetGroupLimitsRequestSchema: GenMessage<SetGroupLimitsRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 10);
+  messageDesc(file_kqueuey_v1_jobs, 13);
 
 /**
  * A change of one group's own limit. A part that is neither set nor removed stays as it currently is for the group.
@@ -406,7 +483,7 @@ export type LimitChange = Message<"kqueuey.v1.LimitChange"> & {
  * Use `create(LimitChangeSchema)` to create a new message.
  */
 export const LimitChangeSchema: GenMessage<LimitChange> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 11);
+  messageDesc(file_kqueuey_v1_jobs, 14);
 
 /**
  * @generated from message kqueuey.v1.ChangeGroupsResponse
@@ -419,7 +496,7 @@ export type ChangeGroupsResponse = Message<"kqueuey.v1.ChangeGroupsResponse"> & 
  * Use `create(ChangeGroupsResponseSchema)` to create a new message.
  */
 export const ChangeGroupsResponseSchema: GenMessage<ChangeGroupsResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 12);
+  messageDesc(file_kqueuey_v1_jobs, 15);
 
 /**
  * @generated from message kqueuey.v1.RescheduleMessageRequest
@@ -464,7 +541,7 @@ export type RescheduleMessageRequest = Message<"kqueuey.v1.RescheduleMessageRequ
  * Use `create(RescheduleMessageRequestSchema)` to create a new message.
  */
 export const RescheduleMessageRequestSchema: GenMessage<RescheduleMessageRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 13);
+  messageDesc(file_kqueuey_v1_jobs, 16);
 
 /**
  * @generated from message kqueuey.v1.RetryMessageRequest
@@ -495,7 +572,7 @@ export type RetryMessageRequest = Message<"kqueuey.v1.RetryMessageRequest"> & {
  * Use `create(RetryMessageRequestSchema)` to create a new message.
  */
 export const RetryMessageRequestSchema: GenMessage<RetryMessageRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 14);
+  messageDesc(file_kqueuey_v1_jobs, 17);
 
 /**
  * @generated from message kqueuey.v1.DeleteDeadLettersRequest
@@ -516,7 +593,7 @@ export type DeleteDeadLettersRequest = Message<"kqueuey.v1.DeleteDeadLettersRequ
  * Use `create(DeleteDeadLettersRequestSchema)` to create a new message.
  */
 export const DeleteDeadLettersRequestSchema: GenMessage<DeleteDeadLettersRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 15);
+  messageDesc(file_kqueuey_v1_jobs, 18);
 
 /**
  * @generated from message kqueuey.v1.DeleteDeadLettersResponse
@@ -543,7 +620,7 @@ export type DeleteDeadLettersResponse = Message<"kqueuey.v1.DeleteDeadLettersRes
  * Use `create(DeleteDeadLettersResponseSchema)` to create a new message.
  */
 export const DeleteDeadLettersResponseSchema: GenMessage<DeleteDeadLettersResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 16);
+  messageDesc(file_kqueuey_v1_jobs, 19);
 
 /**
  * @generated from message kqueuey.v1.ChangeMessageResponse
@@ -564,7 +641,7 @@ export type ChangeMessageResponse = Message<"kqueuey.v1.ChangeMessageResponse"> 
  * Use `create(ChangeMessageResponseSchema)` to create a new message.
  */
 export const ChangeMessageResponseSchema: GenMessage<ChangeMessageResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 17);
+  messageDesc(file_kqueuey_v1_jobs, 20);
 
 /**
  * @generated from message kqueuey.v1.CompleteRequest
@@ -607,7 +684,7 @@ export type CompleteRequest = Message<"kqueuey.v1.CompleteRequest"> & {
  * Use `create(CompleteRequestSchema)` to create a new message.
  */
 export const CompleteRequestSchema: GenMessage<CompleteRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 18);
+  messageDesc(file_kqueuey_v1_jobs, 21);
 
 /**
  * A message that is sent together with an acknowledgement.
@@ -633,7 +710,7 @@ export type FollowUpMessage = Message<"kqueuey.v1.FollowUpMessage"> & {
  * Use `create(FollowUpMessageSchema)` to create a new message.
  */
 export const FollowUpMessageSchema: GenMessage<FollowUpMessage> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 19);
+  messageDesc(file_kqueuey_v1_jobs, 22);
 
 /**
  * @generated from message kqueuey.v1.CompleteResponse
@@ -655,7 +732,7 @@ export type CompleteResponse = Message<"kqueuey.v1.CompleteResponse"> & {
  * Use `create(CompleteResponseSchema)` to create a new message.
  */
 export const CompleteResponseSchema: GenMessage<CompleteResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 20);
+  messageDesc(file_kqueuey_v1_jobs, 23);
 
 /**
  * @generated from message kqueuey.v1.CompleteBatchRequest
@@ -680,7 +757,7 @@ export type CompleteBatchRequest = Message<"kqueuey.v1.CompleteBatchRequest"> & 
  * Use `create(CompleteBatchRequestSchema)` to create a new message.
  */
 export const CompleteBatchRequestSchema: GenMessage<CompleteBatchRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 21);
+  messageDesc(file_kqueuey_v1_jobs, 24);
 
 /**
  * The fields of a CompleteRequest. An entry may be retried in another batch, or with Complete.
@@ -714,7 +791,7 @@ export type CompleteEntry = Message<"kqueuey.v1.CompleteEntry"> & {
  * Use `create(CompleteEntrySchema)` to create a new message.
  */
 export const CompleteEntrySchema: GenMessage<CompleteEntry> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 22);
+  messageDesc(file_kqueuey_v1_jobs, 25);
 
 /**
  * @generated from message kqueuey.v1.CompleteBatchResponse
@@ -731,7 +808,7 @@ export type CompleteBatchResponse = Message<"kqueuey.v1.CompleteBatchResponse"> 
  * Use `create(CompleteBatchResponseSchema)` to create a new message.
  */
 export const CompleteBatchResponseSchema: GenMessage<CompleteBatchResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 23);
+  messageDesc(file_kqueuey_v1_jobs, 26);
 
 /**
  * @generated from message kqueuey.v1.CompleteResult
@@ -755,7 +832,7 @@ export type CompleteResult = Message<"kqueuey.v1.CompleteResult"> & {
  * Use `create(CompleteResultSchema)` to create a new message.
  */
 export const CompleteResultSchema: GenMessage<CompleteResult> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 24);
+  messageDesc(file_kqueuey_v1_jobs, 27);
 
 /**
  * @generated from message kqueuey.v1.GetResultRequest
@@ -791,7 +868,7 @@ export type GetResultRequest = Message<"kqueuey.v1.GetResultRequest"> & {
  * Use `create(GetResultRequestSchema)` to create a new message.
  */
 export const GetResultRequestSchema: GenMessage<GetResultRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 25);
+  messageDesc(file_kqueuey_v1_jobs, 28);
 
 /**
  * @generated from message kqueuey.v1.GetResultResponse
@@ -849,7 +926,7 @@ export type GetResultResponse = Message<"kqueuey.v1.GetResultResponse"> & {
  * Use `create(GetResultResponseSchema)` to create a new message.
  */
 export const GetResultResponseSchema: GenMessage<GetResultResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 26);
+  messageDesc(file_kqueuey_v1_jobs, 29);
 
 /**
  * The status of one of several messages. The fields are described in GetResultResponse.
@@ -884,7 +961,7 @@ export type MessageResult = Message<"kqueuey.v1.MessageResult"> & {
  * Use `create(MessageResultSchema)` to create a new message.
  */
 export const MessageResultSchema: GenMessage<MessageResult> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 27);
+  messageDesc(file_kqueuey_v1_jobs, 30);
 
 /**
  * What a schedule sends, and when.
@@ -936,7 +1013,7 @@ export type ScheduleDefinition = Message<"kqueuey.v1.ScheduleDefinition"> & {
  * Use `create(ScheduleDefinitionSchema)` to create a new message.
  */
 export const ScheduleDefinitionSchema: GenMessage<ScheduleDefinition> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 28);
+  messageDesc(file_kqueuey_v1_jobs, 31);
 
 /**
  * @generated from message kqueuey.v1.Schedule
@@ -969,7 +1046,7 @@ export type Schedule = Message<"kqueuey.v1.Schedule"> & {
  * Use `create(ScheduleSchema)` to create a new message.
  */
 export const ScheduleSchema: GenMessage<Schedule> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 29);
+  messageDesc(file_kqueuey_v1_jobs, 32);
 
 /**
  * @generated from message kqueuey.v1.PutScheduleRequest
@@ -997,7 +1074,7 @@ export type PutScheduleRequest = Message<"kqueuey.v1.PutScheduleRequest"> & {
  * Use `create(PutScheduleRequestSchema)` to create a new message.
  */
 export const PutScheduleRequestSchema: GenMessage<PutScheduleRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 30);
+  messageDesc(file_kqueuey_v1_jobs, 33);
 
 /**
  * @generated from message kqueuey.v1.PutScheduleResponse
@@ -1019,7 +1096,7 @@ export type PutScheduleResponse = Message<"kqueuey.v1.PutScheduleResponse"> & {
  * Use `create(PutScheduleResponseSchema)` to create a new message.
  */
 export const PutScheduleResponseSchema: GenMessage<PutScheduleResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 31);
+  messageDesc(file_kqueuey_v1_jobs, 34);
 
 /**
  * @generated from message kqueuey.v1.ListSchedulesRequest
@@ -1051,7 +1128,7 @@ export type ListSchedulesRequest = Message<"kqueuey.v1.ListSchedulesRequest"> & 
  * Use `create(ListSchedulesRequestSchema)` to create a new message.
  */
 export const ListSchedulesRequestSchema: GenMessage<ListSchedulesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 32);
+  messageDesc(file_kqueuey_v1_jobs, 35);
 
 /**
  * @generated from message kqueuey.v1.ListSchedulesResponse
@@ -1070,7 +1147,7 @@ export type ListSchedulesResponse = Message<"kqueuey.v1.ListSchedulesResponse"> 
  * Use `create(ListSchedulesResponseSchema)` to create a new message.
  */
 export const ListSchedulesResponseSchema: GenMessage<ListSchedulesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 33);
+  messageDesc(file_kqueuey_v1_jobs, 36);
 
 /**
  * @generated from message kqueuey.v1.ScheduleRequest
@@ -1088,7 +1165,7 @@ export type ScheduleRequest = Message<"kqueuey.v1.ScheduleRequest"> & {
  * Use `create(ScheduleRequestSchema)` to create a new message.
  */
 export const ScheduleRequestSchema: GenMessage<ScheduleRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 34);
+  messageDesc(file_kqueuey_v1_jobs, 37);
 
 /**
  * @generated from message kqueuey.v1.ChangeScheduleResponse
@@ -1105,7 +1182,7 @@ export type ChangeScheduleResponse = Message<"kqueuey.v1.ChangeScheduleResponse"
  * Use `create(ChangeScheduleResponseSchema)` to create a new message.
  */
 export const ChangeScheduleResponseSchema: GenMessage<ChangeScheduleResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 35);
+  messageDesc(file_kqueuey_v1_jobs, 38);
 
 /**
  * @generated from message kqueuey.v1.RunScheduleResponse
@@ -1119,7 +1196,7 @@ export type RunScheduleResponse = Message<"kqueuey.v1.RunScheduleResponse"> & {
  * Use `create(RunScheduleResponseSchema)` to create a new message.
  */
 export const RunScheduleResponseSchema: GenMessage<RunScheduleResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 36);
+  messageDesc(file_kqueuey_v1_jobs, 39);
 
 /**
  * @generated from message kqueuey.v1.ExportMessagesRequest
@@ -1143,7 +1220,7 @@ export type ExportMessagesRequest = Message<"kqueuey.v1.ExportMessagesRequest"> 
  * Use `create(ExportMessagesRequestSchema)` to create a new message.
  */
 export const ExportMessagesRequestSchema: GenMessage<ExportMessagesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 37);
+  messageDesc(file_kqueuey_v1_jobs, 40);
 
 /**
  * @generated from message kqueuey.v1.ExportMessagesResponse
@@ -1170,7 +1247,7 @@ export type ExportMessagesResponse = Message<"kqueuey.v1.ExportMessagesResponse"
  * Use `create(ExportMessagesResponseSchema)` to create a new message.
  */
 export const ExportMessagesResponseSchema: GenMessage<ExportMessagesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 38);
+  messageDesc(file_kqueuey_v1_jobs, 41);
 
 /**
  * @generated from message kqueuey.v1.ExportedMessage
@@ -1212,7 +1289,7 @@ export type ExportedMessage = Message<"kqueuey.v1.ExportedMessage"> & {
  * Use `create(ExportedMessageSchema)` to create a new message.
  */
 export const ExportedMessageSchema: GenMessage<ExportedMessage> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 39);
+  messageDesc(file_kqueuey_v1_jobs, 42);
 
 /**
  * Of two messages with the same `source`, the one with the higher `sequence` is newer. Both numbers are below 2^48.
@@ -1230,7 +1307,7 @@ export type SendOrder = Message<"kqueuey.v1.SendOrder"> & {
  * Use `create(SendOrderSchema)` to create a new message.
  */
 export const SendOrderSchema: GenMessage<SendOrder> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 40);
+  messageDesc(file_kqueuey_v1_jobs, 43);
 
 /**
  * @generated from message kqueuey.v1.ImportMessagesRequest
@@ -1249,7 +1326,7 @@ export type ImportMessagesRequest = Message<"kqueuey.v1.ImportMessagesRequest"> 
  * Use `create(ImportMessagesRequestSchema)` to create a new message.
  */
 export const ImportMessagesRequestSchema: GenMessage<ImportMessagesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 41);
+  messageDesc(file_kqueuey_v1_jobs, 44);
 
 /**
  * @generated from message kqueuey.v1.ImportedMessage
@@ -1273,7 +1350,7 @@ export type ImportedMessage = Message<"kqueuey.v1.ImportedMessage"> & {
  * Use `create(ImportedMessageSchema)` to create a new message.
  */
 export const ImportedMessageSchema: GenMessage<ImportedMessage> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 42);
+  messageDesc(file_kqueuey_v1_jobs, 45);
 
 /**
  * @generated from message kqueuey.v1.ImportMessagesResponse
@@ -1290,7 +1367,7 @@ export type ImportMessagesResponse = Message<"kqueuey.v1.ImportMessagesResponse"
  * Use `create(ImportMessagesResponseSchema)` to create a new message.
  */
 export const ImportMessagesResponseSchema: GenMessage<ImportMessagesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 43);
+  messageDesc(file_kqueuey_v1_jobs, 46);
 
 /**
  * @generated from message kqueuey.v1.ImportResult
@@ -1312,7 +1389,7 @@ export type ImportResult = Message<"kqueuey.v1.ImportResult"> & {
  * Use `create(ImportResultSchema)` to create a new message.
  */
 export const ImportResultSchema: GenMessage<ImportResult> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 44);
+  messageDesc(file_kqueuey_v1_jobs, 47);
 
 /**
  * @generated from message kqueuey.v1.LockExportRequest
@@ -1336,7 +1413,7 @@ export type LockExportRequest = Message<"kqueuey.v1.LockExportRequest"> & {
  * Use `create(LockExportRequestSchema)` to create a new message.
  */
 export const LockExportRequestSchema: GenMessage<LockExportRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 45);
+  messageDesc(file_kqueuey_v1_jobs, 48);
 
 /**
  * @generated from message kqueuey.v1.LockExportResponse
@@ -1353,7 +1430,7 @@ export type LockExportResponse = Message<"kqueuey.v1.LockExportResponse"> & {
  * Use `create(LockExportResponseSchema)` to create a new message.
  */
 export const LockExportResponseSchema: GenMessage<LockExportResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 46);
+  messageDesc(file_kqueuey_v1_jobs, 49);
 
 /**
  * @generated from message kqueuey.v1.RemoveMessagesRequest
@@ -1372,7 +1449,7 @@ export type RemoveMessagesRequest = Message<"kqueuey.v1.RemoveMessagesRequest"> 
  * Use `create(RemoveMessagesRequestSchema)` to create a new message.
  */
 export const RemoveMessagesRequestSchema: GenMessage<RemoveMessagesRequest> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 47);
+  messageDesc(file_kqueuey_v1_jobs, 50);
 
 /**
  * @generated from message kqueuey.v1.RemoveMessagesResponse
@@ -1385,7 +1462,7 @@ export type RemoveMessagesResponse = Message<"kqueuey.v1.RemoveMessagesResponse"
  * Use `create(RemoveMessagesResponseSchema)` to create a new message.
  */
 export const RemoveMessagesResponseSchema: GenMessage<RemoveMessagesResponse> = /*@__PURE__*/
-  messageDesc(file_kqueuey_v1_jobs, 48);
+  messageDesc(file_kqueuey_v1_jobs, 51);
 
 /**
  * Acts on single messages, returns their results and manages schedules. `request_id` works as in QueueService.
@@ -1425,6 +1502,38 @@ export const JobService: GenService<{
     methodKind: "unary";
     input: typeof CancelFlowRequestSchema;
     output: typeof CancelFlowResponseSchema;
+  },
+  /**
+   * Lists one message for each unfinished place of a waiting parent and of its waiting descendants, depth first. Requires
+   * feature level 11. Errors: QUEUE_NOT_FOUND, PARENT_NOT_WAITING, INVALID_ARGUMENT.
+   *
+   * @generated from rpc kqueuey.v1.JobService.ListChildren
+   */
+  listChildren: {
+    methodKind: "unary";
+    input: typeof ListChildrenRequestSchema;
+    output: typeof ListChildrenResponseSchema;
+  },
+  /**
+   * Redrives the dead letters that ListChildren shows. One call redrives about 2,000, so repeat it with the `cursor` of
+   * each response until that is empty. Errors: those of ListChildren, and UNSAFE for a parent that is being cancelled.
+   *
+   * @generated from rpc kqueuey.v1.JobService.RedriveChildren
+   */
+  redriveChildren: {
+    methodKind: "unary";
+    input: typeof RedriveChildrenRequestSchema;
+    output: typeof RedriveChildrenResponseSchema;
+  },
+  /**
+   * Counts the messages of a queue or a selection for which a parent still waits. Requires feature level 11.
+   *
+   * @generated from rpc kqueuey.v1.JobService.CountChildren
+   */
+  countChildren: {
+    methodKind: "unary";
+    input: typeof CountChildrenRequestSchema;
+    output: typeof CountChildrenResponseSchema;
   },
   /**
    * Changes when a waiting message becomes available.
