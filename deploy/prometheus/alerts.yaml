@@ -233,7 +233,7 @@ groups:
         for: 1h
         labels: { severity: warning }
         annotations:
-          summary: "Queue {{ $labels.queue }} has parents that wait only for failed children, or have made no progress for a day."
+          summary: "Queue {{ $labels.queue }} has parents that are closed, wait only for failed children, or have made no progress for a day."
           description: "Find them with `kqueuey message peek {{ $labels.queue }} --state delayed`. `kqueuey message children {{ $labels.queue }} ID` lists the unfinished children of one, and `--redrive` redrives the dead ones. `kqueuey message cancel --descendants` cancels the whole flow."
       - alert: KQueueyMessagesInTransit
         expr: max by (job, cluster, namespace, service, queue) (kqueuey_queue_in_transit_oldest_seconds) > 60

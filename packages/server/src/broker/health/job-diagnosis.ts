@@ -105,7 +105,7 @@ export function checkParents({ queue, stalledParents = 0 }: Evidence): Verdict {
   return {
     kind: "stalled_parents",
     cause: "a parent's children make no progress",
-    facts: `${subject} only failed children left, or no change for a day`,
+    facts: `${subject} only failed children left, an unfinished cancellation, or no change for a day`,
     next: `list or redrive its children with \`kqueuey message children\`, or give up with \`kqueuey message cancel --descendants\`; find the parent's id: kqueuey message peek ${queue} --state delayed`,
   };
 }
