@@ -11,6 +11,7 @@ import { ERASURE_BUGS } from "./catalogue/erasure.ts";
 import { FAIR_BUGS } from "./catalogue/fair.ts";
 import { FAN_IN_BUGS } from "./catalogue/fan-in.ts";
 import { FIFO_BUGS } from "./catalogue/fifo.ts";
+import { FLOW_BUGS } from "./catalogue/flows.ts";
 import { GROUP_BUGS } from "./catalogue/groups.ts";
 import { JOB_BUGS } from "./catalogue/jobs.ts";
 import { LEADERSHIP_BUGS } from "./catalogue/leadership.ts";
@@ -58,6 +59,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   ...RUNNING_JOB_BUGS,
   ...WORKER_LEASE_BUGS,
   ...FAN_IN_BUGS,
+  ...FLOW_BUGS,
   ...PARTITIONED_JOB_BUGS,
   ...GROUP_BUGS,
   ...TOPIC_BUGS,

@@ -1,33 +1,12 @@
 /** Planted bugs in how children end, how their places reach their parents, and when a parent is released. */
 import type { Plan } from "../../src/plan.ts";
-import type { FanInRates } from "../../src/workload/jobs/fan-in-plan.ts";
 import type { PlantedBug } from "../bug.ts";
-import { type JobTuning, withJobLoad, withRestarts } from "../job-tuning.ts";
+import { withParents } from "../fan-in-tuning.ts";
+import { withRestarts } from "../job-tuning.ts";
 import { faultFree, withLoad, withSmallFiles } from "../tuning.ts";
 
 const CHILDREN = "queue/src/apply/fan-in/children.ts";
 const UNREPORTED = "queue/src/state/fan-in/unreported-blocks.ts";
-const NO_RATES = {
-  allowFailures: 0,
-  nested: 0,
-  sparse: 0,
-  restart: 0,
-  heir: 0,
-  reschedule: 0,
-  redrive: 0,
-  temporary: 0,
-};
-
-/** Returns a plan in which only the producers of parents and children send. */
-function withParents(plan: Plan, tuning: JobTuning = {}, rates: Partial<FanInRates> = {}): Plan {
-  const fanIn = { producers: 2, childrenMax: 6, wideChildren: 0, rates: { ...NO_RATES, ...rates } };
-  return withJobLoad(plan, {
-    hasSecondQueue: true,
-    ...tuning,
-    clients: { fanIn, ...tuning.clients },
-    load: { senders: 0, workers: 4, otherPauseMs: 200, waitMsMax: 50, ...tuning.load },
-  });
-}
 
 function withDeadChildren(plan: Plan): Plan {
   return withParents(plan, { hasDeadLetters: true, rates: { release: 3_000 } });

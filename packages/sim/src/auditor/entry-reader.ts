@@ -14,7 +14,12 @@ import {
 } from "./attribute-reader.ts";
 import { type AuditedRecord, readRecord } from "./body-record.ts";
 import { type GroupCommand, readGroupCommand } from "./group-commands.ts";
-import { type ReportCommand, readReportCommand } from "./jobs/fan-in-commands.ts";
+import {
+  type ParentCommand,
+  type ReportCommand,
+  readParentCommand,
+  readReportCommand,
+} from "./jobs/fan-in-commands.ts";
 import { type ChangeGroups, readChangeGroups } from "./jobs/group-changes.ts";
 import { type JobCommand, readJobCommand } from "./jobs/job-commands.ts";
 import { readScheduleCommand, type ScheduleCommand } from "./jobs/schedule-commands.ts";
@@ -142,6 +147,7 @@ export type AuditedCommand =
         | ChangeGroups
         | TopicFields
         | ReportCommand
+        | ParentCommand
         | (ScheduleCommand & { readonly kind: "schedule" })
         | (JobCommand & { readonly kind: "job" })
         | {
@@ -307,7 +313,8 @@ function readOther(
   const ofGroups =
     readGroupCommand(kind, reader, readBody) ??
     readTopicCommand(kind, reader, readBody) ??
-    readReportCommand(kind, reader);
+    readReportCommand(kind, reader) ??
+    readParentCommand(kind, reader);
   return ofGroups === undefined ? readPlain(kind, common, reader) : { ...common, ...ofGroups };
 }
 

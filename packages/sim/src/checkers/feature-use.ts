@@ -4,11 +4,14 @@
  */
 import type { GroupId } from "@kqueuey/base";
 import type { Auditor } from "../auditor/auditor.ts";
+import type { Parent } from "../auditor/jobs/fan-in-model.ts";
 import type { SendOptions } from "../auditor/jobs/job-commands.ts";
+import type { ScanRecord } from "../auditor/jobs/job-model.ts";
 import type { Grant, Message, Queue } from "../auditor/model.ts";
 import { leftBy } from "../auditor/move-tasks.ts";
 import { isBatchKey } from "../auditor/request-table.ts";
 import { isRow } from "../auditor/stored-batch.ts";
+import type { ClaimOutcome } from "../history/event.ts";
 import { JOB_QUEUE_PREFIX } from "../workload/jobs/job-plan.ts";
 import type { GroupAudit } from "./observed-groups.ts";
 
@@ -45,10 +48,17 @@ const FEATURES: Readonly<Record<string, Evidence>> = {
     ),
   "unique slots": ({ allQueues }) =>
     [...allQueues.values()].some(({ jobs }) => jobs.duplicates.length > 0),
-  "parents released by their children": ({ allQueues }) =>
-    [...allQueues.values()].some(({ jobs }) =>
-      [...jobs.parents.values()].some(({ total, end }) => total > 0 && end?.how === "released"),
-    ),
+  "parents released by their children": hasParent(
+    ({ total, end }) => total > 0 && end?.how === "released",
+  ),
+  "parents released with claimed places": hasParent(
+    ({ total, sentTotal, end }) => total > sentTotal && end?.how === "released",
+  ),
+  "repeated claims": hasClaim("found"),
+  "claims that closed parents refuse": hasClaim("closed"),
+  "cancelled children of closed parents": hasScan(
+    ({ step, cancelled }) => step.parents.length > 0 && cancelled > 0,
+  ),
   "message ownership": hasMessage(({ job }) => job?.owner !== undefined),
   "publishes with keys": ({ topics }) =>
     [...topics.all.values()].some(({ publications }) =>
@@ -65,8 +75,10 @@ const FEATURES: Readonly<Record<string, Evidence>> = {
   "lifted holds of partitions": hasQueue((queue) => isPartition(queue) && queue.jobs.hasLiftedHold),
   "limits of several groups": ({ jobSettings }) =>
     jobSettings.some(({ jobs }) => jobs.groupOverrides.size > 2),
-  "cancelled groups": hasScan(({ cancelled }) => cancelled > 0),
-  "cancelled groups with running jobs": hasScan(({ leases }) => leases > 0),
+  "cancelled groups": hasScan(({ step, cancelled }) => step.groups.length > 0 && cancelled > 0),
+  "cancelled groups with running jobs": hasScan(
+    ({ step, leases }) => step.groups.length > 0 && leases > 0,
+  ),
   "cancelled dead letters of groups": hasScan(
     ({ step, cancelled }) => step.sources.length > 0 && cancelled > 0,
   ),
@@ -102,8 +114,16 @@ function hasQueue(test: (queue: Queue) => boolean): Evidence {
   return ({ allQueues }) => [...allQueues.values()].some(test);
 }
 
-function hasScan(test: (scan: Queue["jobs"]["scans"][number]) => boolean): Evidence {
+function hasScan(test: (scan: ScanRecord) => boolean): Evidence {
   return hasQueue(({ jobs }) => jobs.scans.some(test));
+}
+
+function hasParent(test: (parent: Parent) => boolean): Evidence {
+  return hasQueue(({ jobs }) => [...jobs.parents.values()].some(test));
+}
+
+function hasClaim(result: ClaimOutcome["result"]): Evidence {
+  return hasParent(({ claims }) => claims.some(({ outcome }) => outcome.result === result));
 }
 
 function isPartition({ id, publicId }: Queue): boolean {

@@ -42,13 +42,25 @@ export interface PresentedReceipt {
 /** What a client can do with a lease. */
 export type SettleAction = "tombstone" | "extend" | "release" | "undelivered" | "fail";
 
-/** One step of the cancellation of a message group's messages. */
-export interface GroupScan {
+/** Where a parent waits: its Raft group, its queue or partition, and its sequence number. */
+export interface Address {
+  readonly group: number;
+  readonly queue: number;
+  readonly sequence: number;
+}
+
+/** One step of a cancellation by filter. A message matches if it meets every condition that is set. */
+export interface Scan {
   /** The id of the queue or partition. */
   readonly partition: number;
-  readonly group: string;
-  /** If set, only the dead letters from the queue with this id match. */
-  readonly source: number | undefined;
+  /** The message group. */
+  readonly group?: string;
+  /** The message is a dead letter from the queue with this id. */
+  readonly source?: number | undefined;
+  /** The message holds a place in one of these parents. */
+  readonly parents?: readonly Address[];
+  /** The message was not sent as a parent. */
+  readonly skipsParents?: boolean;
   /** The range of sequence numbers, without its end. */
   readonly from: number;
   readonly end: number;
@@ -110,7 +122,11 @@ export type Operation =
       readonly queue: string;
       /** The follow-up messages that an acknowledgement publishes. */
       readonly published?: readonly NewMessage[];
-      readonly scan?: GroupScan;
+      readonly scan?: Scan;
+      /** Set for the claim of a place. The fingerprint is in hex. */
+      readonly claim?: { readonly parent: Address; readonly fingerprint: string };
+      /** The parents that the command closes. */
+      readonly closes?: readonly Address[];
     }
   /** Looks up the status of a message, and waits up to `waitMs` for its end. */
   | {
@@ -128,6 +144,13 @@ export interface ChildCounts {
   readonly failed: number;
   /** The lowest indexes of the failed places, in ascending order. */
   readonly failedIndexes: readonly number[];
+}
+
+/** The answer to the claim of a place. */
+export interface ClaimOutcome {
+  readonly result: "added" | "found" | "closed" | "full" | "not-waiting";
+  /** Set unless the claim was refused. */
+  readonly place?: { readonly index: number; readonly state: "pending" | "failed" | "done" };
 }
 
 /** A message as a consumer received it. */
@@ -204,6 +227,9 @@ export type ClientResponse =
       readonly messageIds: readonly MessageId[];
       /** The sequence number at which a scan continues. */
       readonly next?: number;
+      readonly claimed?: ClaimOutcome;
+      /** For each parent that the command names, whether a closed parent waits at its address now. */
+      readonly isClosed?: readonly boolean[];
     }
   | ({
       readonly kind: "result";
@@ -212,6 +238,8 @@ export type ClientResponse =
       readonly children?: ChildCounts | undefined;
       /** Set if the response has the address of a waiting parent. */
       readonly isWaitingParent?: true;
+      /** Set for a waiting parent from feature level 11 on. */
+      readonly places?: { readonly isClosed: boolean; readonly sentTotal: number };
     } & MessageStatus)
   /** The progress of a move task. */
   | { readonly kind: "task"; readonly moved: number }

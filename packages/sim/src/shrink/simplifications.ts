@@ -207,11 +207,19 @@ function simplerJobs({ jobs: workload, ...plan }: Plan): Plan[] {
   return [plan, ...simpler.map((each) => ({ ...plan, jobs: each.workload }))];
 }
 
-/** Removes fan-in, or its wide parent, or its second producer, or turns off one of its uses. */
+/** Removes fan-in, or its flows, or its wide parent, or its second producer, or turns off one of its uses. */
 function simplerFanIn(plan: FanInPlan | undefined): (FanInPlan | undefined)[] {
   if (plan === undefined) return [];
   const rates = Object.keys(plan.rates).map((name) => ({ ...plan.rates, [name]: 0 }));
-  const parts = [{ wideChildren: 0 }, { producers: 1 }, ...rates.map((each) => ({ rates: each }))];
+  const { flows } = plan;
+  const simplerFlows = flows ? Object.keys(flows).map((name) => ({ ...flows, [name]: 0 })) : [];
+  const parts = [
+    ...(flows ? [{ flows: undefined }] : []),
+    { wideChildren: 0 },
+    { producers: 1 },
+    ...rates.map((each) => ({ rates: each })),
+    ...simplerFlows.map((each) => ({ flows: each })),
+  ];
   return [undefined, ...parts.map((part) => ({ ...plan, ...part }))];
 }
 

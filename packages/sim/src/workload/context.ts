@@ -64,6 +64,8 @@ export class WorkloadContext {
   isWellBehaved = true;
   /** The number of senders, administrators and movers with an action in progress. */
   busy = 0;
+  /** What the handler of a child does before its ordinary work, if anything. It does not call `done` if it crashes. */
+  handleChild: ((receipt: HeldReceipt, done: () => void) => void) | undefined;
   readonly #random: Prng;
   readonly #deduplicationIds = new Map<string, UsedId[]>();
   #level = 0;
@@ -110,6 +112,11 @@ export class WorkloadContext {
 
   get allowsFanIn(): boolean {
     return this.plan.jobs?.fanIn !== undefined && this.level >= firstLevelWith("hasFanIn");
+  }
+
+  /** Whether clients may claim places, close parents and cancel by place. */
+  get allowsFlows(): boolean {
+    return this.plan.jobs?.fanIn?.flows !== undefined && this.level >= firstLevelWith("hasFlows");
   }
 
   /** Whether clients may control message groups and use costs. */

@@ -2,17 +2,19 @@
 import { decodeUtf8 } from "@kqueuey/base";
 import type {
   BodyRecord,
+  ClaimResult,
   GrantedOutcome,
   Outcome,
   QueueView,
   ResultView,
   StoredMessage,
 } from "@kqueuey/queue";
-import { decodeBodyRecord, expandRecords, isIntactBodyRecord } from "@kqueuey/queue";
+import { decodeBodyRecord, expandRecords, isIntactBodyRecord, PLACE } from "@kqueuey/queue";
 import type { EngineReply, Granted } from "@kqueuey/replica";
 import { crc32 } from "../digests.ts";
 import {
   type AttributeValues,
+  type ClaimOutcome,
   type ClientResponse,
   describeScan,
   type GrantedMessage,
@@ -33,6 +35,12 @@ const SETTLED_NAMES: readonly Settled[] = [
   "too-long",
   "cancelled",
 ];
+
+const PLACE_NAMES = {
+  [PLACE.pending]: "pending",
+  [PLACE.failed]: "failed",
+  [PLACE.done]: "done",
+} as const;
 
 /** Builds a message id from the message's original queue or partition and its sequence number there. */
 export function messageIdOf(queue: number, sequence: number): MessageId {
@@ -79,7 +87,7 @@ export function responseOf(reply: EngineReply, triedBefore: boolean): ClientResp
 }
 
 function resultResponse(result: ResultView): ClientResponse {
-  const { status, value, progress, failure, owner, children, waitingAt } = result;
+  const { status, value, progress, failure, owner, children, waitingAt, places } = result;
   return {
     kind: "result",
     status,
@@ -89,6 +97,7 @@ function resultResponse(result: ResultView): ClientResponse {
     owner,
     ...(children && { children }),
     ...(waitingAt && { isWaitingParent: true }),
+    ...(places && { places: { isClosed: places.isClosed, sentTotal: places.sentTotal } }),
   };
 }
 
@@ -120,13 +129,23 @@ function responseOfOutcome(outcome: Exclude<Outcome, GrantedOutcome>): ClientRes
     }
     case "scanned":
       return { kind: "job", result: describeScan(outcome), messageIds: [], next: outcome.next };
-    case "claimed":
+    case "claimed": {
+      const claimed = claimOutcomeOf(outcome.result);
+      return { kind: "job", result: claimed.result, messageIds: [], claimed };
+    }
     case "closed":
+      return { kind: "job", result: "closed", messageIds: [], isClosed: outcome.isClosed };
     case "keyed":
     case "frozen":
     case "delivered":
       return { kind: "done", changed: true };
   }
+}
+
+function claimOutcomeOf(claim: ClaimResult): ClaimOutcome {
+  if (claim.kind !== "added" && claim.kind !== "found") return { result: claim.kind };
+  const state = claim.kind === "added" ? "pending" : PLACE_NAMES[claim.state];
+  return { result: claim.kind, place: { index: claim.index, state } };
 }
 
 function idOf({ queueId, sequence }: StoredMessage): MessageId {

@@ -1,5 +1,6 @@
-/** Decodes the options and commands of fan-in (feature level 10), independently of the state machine's decoders. */
-import type { ByteReader } from "@kqueuey/base";
+/** Decodes the options and commands of fan-in, independently of the state machine's decoders. */
+import { type ByteReader, toHex } from "@kqueuey/base";
+import type { Address } from "../../history/event.ts";
 import type { Place, PlaceMark } from "./fan-in-model.ts";
 
 /** The options of a new message that concern fan-in. */
@@ -9,6 +10,8 @@ export interface FanInOptions {
   readonly allowsFailures?: boolean;
   readonly place?: Place | undefined;
   readonly inheritsParent?: boolean;
+  /** The send is rejected if the message's slot has any message. */
+  readonly needsFreeSlot?: boolean;
 }
 
 /** A command that brings marks to their parents, or that removes them from the unreported blocks of their source. */
@@ -18,13 +21,33 @@ export interface ReportCommand {
   readonly blocks: readonly (readonly PlaceMark[])[];
 }
 
+/** A command that changes waiting parents, from feature level 11. */
+export type ParentCommand = { readonly kind: "parents" } & (
+  | { readonly step: "claimPlace"; readonly parent: Address; readonly fingerprint: string }
+  | { readonly step: "closeParents"; readonly parents: readonly Address[] }
+);
+
 /** The number of places in a block. */
 export const BLOCK_PLACES = 1_024;
 
+const FINGERPRINT_BYTES = 8;
 const PLACE_TAG = 32;
 const PROGRESS_TAG = 64;
 
-/** Returns undefined if the kind does not belong to fan-in. */
+/** Returns undefined if the kind is neither a claim nor the closing of parents. */
+export function readParentCommand(kind: number, reader: ByteReader): ParentCommand | undefined {
+  if (kind === 134) {
+    const parent = readAddress(reader);
+    const fingerprint = toHex(reader.raw(FINGERPRINT_BYTES));
+    return { kind: "parents", step: "claimPlace", parent, fingerprint };
+  }
+  if (kind !== 135) return undefined;
+  const parents: Address[] = [];
+  while (reader.ok && reader.remaining > 0) parents.push(readAddress(reader));
+  return { kind: "parents", step: "closeParents", parents };
+}
+
+/** Returns undefined if the kind does not belong to a report. */
 export function readReportCommand(kind: number, reader: ByteReader): ReportCommand | undefined {
   if (kind !== 126 && kind !== 127) return undefined;
   const blocks: PlaceMark[][] = [];
@@ -54,6 +77,7 @@ export function readFanInOptions(reader: ByteReader): FanInOptions {
     children: (flags & 2) === 0 ? undefined : reader.u32(),
     place: (flags & 4) === 0 ? undefined : readPlace(reader),
     inheritsParent: (flags & 8) !== 0,
+    needsFreeSlot: (flags & 16) !== 0,
   };
 }
 
@@ -74,6 +98,7 @@ function readPlace(reader: ByteReader): Place {
   return { ...readAddress(reader), index: reader.u32() };
 }
 
-function readAddress(reader: ByteReader): Omit<Place, "index"> {
+/** Decodes the address of a parent. */
+export function readAddress(reader: ByteReader): Address {
   return { group: reader.u16(), queue: reader.u48(), sequence: reader.u48() };
 }

@@ -3,13 +3,10 @@
  * place has ended, and the model of the parent's group records what has been reported. Neither models the unreported
  * blocks in between, which the checker `child-places` judges by their effect.
  */
-import type { ChildCounts, MessageId } from "../../history/event.ts";
+import type { Address, ChildCounts, ClaimOutcome, MessageId } from "../../history/event.ts";
 
 /** The address of a parent and the index of one of its places. */
-export interface Place {
-  readonly group: number;
-  readonly queue: number;
-  readonly sequence: number;
+export interface Place extends Address {
   readonly index: number;
 }
 
@@ -31,12 +28,28 @@ export interface Ending extends PlaceMark {
   readonly index: number;
 }
 
+/** One `claimPlace` in the log. */
+export interface Claim {
+  readonly fingerprint: string;
+  readonly outcome: ClaimOutcome;
+  /** The index of the log entry. */
+  readonly index: number;
+}
+
 /** A parent in the queue to which it was sent. */
 export interface Parent {
   readonly id: MessageId;
   readonly body: string;
-  readonly total: number;
+  readonly sentTotal: number;
+  /** It includes the places that claims have added. */
+  total: number;
   readonly allowsFailures: boolean;
+  /** Every claim at the parent's address in log order, including the repeated and the refused ones. */
+  readonly claims: Claim[];
+  /** The index of the entry that closed the parent. */
+  closedAt?: number;
+  /** Whether a reschedule that accepts incomplete work was refused because the parent was closed. */
+  resistedForce?: boolean;
   /** The places that have been reported while the parent was waiting. */
   readonly places: Places;
   /** The counts from each log index at which they changed, starting with the entry that stored the parent. */
@@ -66,6 +79,10 @@ export class Places {
     return current === "done" || current === state;
   }
 
+  stateOf(index: number): PlaceState | "pending" {
+    return this.#states.get(index) ?? "pending";
+  }
+
   /** Counts the places of a parent with `total` children. */
   count(total: number): ChildCounts {
     const indexesOf = (wanted: PlaceState): number[] =>
@@ -79,6 +96,11 @@ export class Places {
 /** Whether a parent with these counts may run without being forced. */
 export function isComplete({ total, done, failed }: ChildCounts, allowsFailures: boolean): boolean {
   return done + (allowsFailures ? failed : 0) === total;
+}
+
+/** Whether two addresses name the same parent. */
+export function isSameParent(one: Address, other: Address): boolean {
+  return one.group === other.group && one.queue === other.queue && one.sequence === other.sequence;
 }
 
 /** Describes counts, so that equal counts have equal texts. */

@@ -1,10 +1,14 @@
-/** The reference implementation of how a parent waits, receives reports and is released. */
+/** The reference implementation of how a parent waits, gains places, receives reports, and is closed or released. */
+import type { Address, ClaimOutcome } from "../../history/event.ts";
 import { type Message, type Moment, waitingParentOf } from "../model.ts";
 import { type AuditedOutcome, done } from "../outcome.ts";
 import type { Rules } from "../rules.ts";
-import type { FanInOptions, ReportCommand } from "./fan-in-commands.ts";
+import type { FanInOptions, ParentCommand, ReportCommand } from "./fan-in-commands.ts";
 import { isComplete, type Parent, type PlaceMark, Places } from "./fan-in-model.ts";
+import { PLAIN_JOB } from "./job-model.ts";
 import { restartRetention } from "./job-rules.ts";
+
+const PLACES_MAX = 100_000;
 
 /** Makes a new message wait for its children. A parent without children is due at once. */
 export function startWaiting(
@@ -16,8 +20,8 @@ export function startWaiting(
   const { id, body, queue, sequence } = message;
   const places = new Places();
   const progress = [{ index: at.index, counts: places.count(total) }];
-  const parent: Parent = { id, body, total, allowsFailures, places, progress, refusals: 0 };
-  queue.jobs.parents.set(sequence, parent);
+  const sent = { id, body, sentTotal: total, allowsFailures };
+  queue.jobs.parents.set(sequence, { total, claims: [], places, progress, refusals: 0, ...sent });
   if (total > 0) rules.jobs.putDue(message, Number.POSITIVE_INFINITY, at);
   else releaseParent(rules, message, { how: "released", dueAt: at.now }, at);
 }
@@ -35,8 +39,13 @@ export function releaseParent(
   rules.jobs.putFirstDue(message, dueAt, at);
 }
 
-/** Applies the blocks of a report one by one, and records the command for the checkers. */
-export function executeReports(rules: Rules, command: ReportCommand, at: Moment): AuditedOutcome {
+/** Executes a command of fan-in. It applies the blocks of a report one by one, and records them for the checkers. */
+export function executeFanIn(
+  rules: Rules,
+  command: ParentCommand | ReportCommand,
+  at: Moment,
+): AuditedOutcome {
+  if (command.kind === "parents") return changeParents(rules, command, at);
   rules.reports.push({ index: at.index, ...command });
   for (const block of command.kind === "reportChildren" ? command.blocks : [])
     receiveBlock(rules, block, at);
@@ -46,14 +55,54 @@ export function executeReports(rules: Rules, command: ReportCommand, at: Moment)
 /** A block for a parent that no longer waits is dropped. */
 function receiveBlock(rules: Rules, marks: readonly PlaceMark[], at: Moment): void {
   const address = marks[0]?.place;
-  if (address?.group !== rules.group) return;
-  const message = rules.queues.get(address.queue)?.live.get(address.sequence);
+  const message = address && messageAt(rules, address);
   const parent = message && waitingParentOf(message);
   if (message === undefined || parent === undefined) return;
   for (const { place, state } of marks) parent.places.raise(place.index, state);
   const counts = parent.places.count(parent.total);
   parent.progress.push({ index: at.index, counts });
   rules.touched.add(message.queue);
-  if (isComplete(counts, parent.allowsFailures))
+  if (parent.closedAt === undefined && isComplete(counts, parent.allowsFailures))
     releaseParent(rules, message, { how: "released", dueAt: at.now }, at);
+}
+
+/** These commands have no request id, so the checkers find their outcomes in the records of their parents. */
+function changeParents(rules: Rules, command: ParentCommand, at: Moment): AuditedOutcome {
+  if (command.step === "closeParents") {
+    for (const address of command.parents) {
+      const message = messageAt(rules, address);
+      const parent = message && waitingParentOf(message);
+      if (parent !== undefined) parent.closedAt ??= at.index;
+    }
+    return done(true);
+  }
+  const { parent: address, fingerprint } = command;
+  const queue = address.group === rules.group ? rules.queues.get(address.queue) : undefined;
+  const parent = queue?.jobs.parents.get(address.sequence);
+  if (queue === undefined || parent === undefined) return done(false);
+  const outcome = outcomeOfClaim(parent, fingerprint);
+  parent.claims.push({ fingerprint, outcome, index: at.index });
+  const message = queue.live.get(address.sequence);
+  if (outcome.result !== "added" || message === undefined) return done(false);
+  parent.total += 1;
+  parent.progress.push({ index: at.index, counts: parent.places.count(parent.total) });
+  message.job = { ...(message.job ?? PLAIN_JOB), children: parent.total };
+  rules.touched.add(queue);
+  return done(true);
+}
+
+function outcomeOfClaim(parent: Parent, fingerprint: string): ClaimOutcome {
+  if (parent.end !== undefined) return { result: "not-waiting" };
+  if (parent.closedAt !== undefined) return { result: "closed" };
+  const earlier = parent.claims.find((each) => each.fingerprint === fingerprint)?.outcome.place;
+  if (earlier !== undefined) {
+    const { index } = earlier;
+    return { result: "found", place: { index, state: parent.places.stateOf(index) } };
+  }
+  if (parent.total === PLACES_MAX) return { result: "full" };
+  return { result: "added", place: { index: parent.total, state: "pending" } };
+}
+
+function messageAt(rules: Rules, { group, queue, sequence }: Address): Message | undefined {
+  return group === rules.group ? rules.queues.get(queue)?.live.get(sequence) : undefined;
 }

@@ -81,6 +81,15 @@ export interface FollowUp {
   readonly id: MessageId | undefined;
 }
 
+/** One step of a cancellation by filter, with its counts. */
+export interface ScanRecord extends ScanCounts {
+  readonly step: ScanStep;
+  /** The number of matches that were in flight. */
+  readonly leases: number;
+  /** The messages that the step has cancelled. */
+  readonly matches: readonly { readonly source: number; readonly job: Job | undefined }[];
+}
+
 /** A unique message that was not stored. */
 interface Duplicate {
   readonly body: string;
@@ -132,8 +141,7 @@ export class QueueJobs {
   hasLiftedHold = false;
   /** The cluster time at which each parked FIFO message group returns to the rotation. */
   readonly wakeups: Map<string, number> = new Map();
-  /** Every step of a cancellation by filter, with its counts and the number of matches that were in flight. */
-  readonly scans: (ScanCounts & { readonly step: ScanStep; readonly leases: number })[] = [];
+  readonly scans: ScanRecord[] = [];
   /** By the number of the run. */
   readonly runDecisions: Map<number, RunDecision> = new Map();
   /** The follow-up messages of this queue's acknowledgements. */
@@ -147,6 +155,8 @@ export class QueueJobs {
   readonly parents: Map<number, Parent> = new Map();
   /** The endings of the messages that held a place, in log order. */
   readonly endings: Ending[] = [];
+  /** The number of sends that were rejected because they needed a free slot. */
+  refusedRepairs = 0;
 
   /** Whether a message group is held, or has a token bucket that is not full, at the cluster time `now`. */
   remembers(group: string, now: number): boolean {

@@ -4,7 +4,9 @@
  * `responses` checks its counts.
  */
 import { toHex } from "@kqueuey/base";
-import type { GroupScan } from "../../history/event.ts";
+import { isSameParent } from "../../auditor/jobs/fan-in-model.ts";
+import type { Message } from "../../auditor/model.ts";
+import type { Scan } from "../../history/event.ts";
 import { keyOf } from "../../workload/commands.ts";
 import { clusterTimeBefore, type JobCheck, type JobQueue } from "./job-facts.ts";
 
@@ -33,17 +35,24 @@ export const cancelledMessages: JobCheck = {
 /** Of the matching messages that were stored before the call, only one that has been in the outbox may still start. */
 function* checkScan(
   queue: JobQueue,
-  { group, source, from, end }: GroupScan,
+  scan: Scan,
   call: { readonly fromMs: number; readonly untilMs: number },
 ): Iterable<string> {
-  const key = toHex(keyOf(group));
+  const key = scan.group === undefined ? undefined : toHex(keyOf(scan.group));
   const endedAt = clusterTimeBefore(queue, call.untilMs + 1);
   for (const { body, grantedAt, message } of queue.deliveries) {
-    if (grantedAt <= endedAt || message?.group !== key) continue;
-    const { sequence, arrivedAt, departures } = message;
-    const isMatch =
-      from <= sequence && sequence < end && (source ?? message.source) === message.source;
-    if (isMatch && departures.length === 0 && queue.log.timeOf(arrivedAt) < call.fromMs)
-      yield `the group of ${body} was cancelled by ${endedAt}, but it was granted at ${grantedAt}`;
+    if (grantedAt <= endedAt || message === undefined) continue;
+    const { group, arrivedAt, departures } = message;
+    if ((key ?? group) !== group || !isMatch(message, scan)) continue;
+    if (departures.length === 0 && queue.log.timeOf(arrivedAt) < call.fromMs)
+      yield `a scan for ${body} had passed it by ${endedAt}, but it was granted at ${grantedAt}`;
   }
+}
+
+/** Tests every condition except the message group. */
+function isMatch({ sequence, source, job }: Message, scan: Scan): boolean {
+  const { from, end, parents, skipsParents } = scan;
+  if (sequence < from || sequence >= end || (scan.source ?? source) !== source) return false;
+  if (skipsParents && job?.children !== undefined) return false;
+  return parents?.some((each) => job?.place && isSameParent(each, job.place)) ?? true;
 }

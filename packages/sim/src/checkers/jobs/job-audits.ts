@@ -13,8 +13,11 @@ import { PurgeOnce } from "../purge-once.ts";
 import { Responses } from "../responses.ts";
 import { ViolationList } from "../violation-list.ts";
 import { cancelledMessages } from "./cancelled-messages.ts";
+import { claimedPlaces } from "./claimed-places.ts";
+import { closedParents } from "./closed-parents.ts";
 import { deliveryLimits } from "./delivery-limits.ts";
 import { dueTimes } from "./due-times.ts";
+import { EndedClaims } from "./ended-claims.ts";
 import { followUps } from "./follow-ups.ts";
 import { groupChanges } from "./group-changes.ts";
 import { FinishedHistory } from "./history.ts";
@@ -54,6 +57,8 @@ export const JOB_CHECKS: readonly JobCheck[] = [
   ownership,
   partitionedJobs,
   parentRelease,
+  claimedPlaces,
+  closedParents,
 ];
 
 interface AuditedGroup extends GroupAudit {
@@ -78,6 +83,7 @@ export class JobAudits {
     const checkers = [
       state,
       new FinishedHistory(auditor),
+      new EndedClaims(auditor),
       new Responses(auditor, this.#occupants),
       new FifoOrder(auditor),
       new GroupLock(auditor),

@@ -8,7 +8,7 @@ import { type JobAttributes, type MessageView, type QueueMachine, queueId } from
 import type { Entry } from "@kqueuey/raft";
 import type { Auditor } from "../../auditor/auditor.ts";
 import { readRecord } from "../../auditor/body-record.ts";
-import { describeCounts } from "../../auditor/jobs/fan-in-model.ts";
+import { describeCounts, type Place } from "../../auditor/jobs/fan-in-model.ts";
 import { PLAIN_JOB } from "../../auditor/jobs/job-model.ts";
 import { isSuccessor } from "../../auditor/jobs/job-rules.ts";
 import { isWaitingFollowUp } from "../../auditor/jobs/job-store.ts";
@@ -125,12 +125,13 @@ function findDifference(
 function describeView(view: MessageView): string {
   const { sequence, state, untilMs = 0, receiveCount, failure, entry, offset } = view;
   const job = view.job ?? { ...PLAIN_JOB, expiresAt: 0, keepsResult: false };
+  const place = view.job?.place;
   return (
     `#${sequence} ${idOf(view)} from ${entry}+${offset}, ${state} until ${untilMs}, ` +
     `received ${receiveCount} times, failure "${failure}", expiry ${job.expiresAt}, ` +
     `result ${job.keepsResult}, ${describeJob(job)}, ` +
     describeFanIn(
-      view.job?.hasPlace === true,
+      place && { queue: place.queueId, ...place },
       view.job?.children?.total,
       view.job?.waitsForChildren && view.job.children,
     )
@@ -149,14 +150,15 @@ function describeMessage(message: Message): string {
     `#${sequence} ${id} from ${entry}+${offset}, ${STATE_NAMES[state]} until ${untilMs}, ` +
     `received ${count} times, failure "${failure}", expiry ${expiresAt}, ` +
     `result ${job.keepResultMs > 0}, ${describeJob(job)}, ` +
-    describeFanIn(job.place !== undefined, job.children, counts)
+    describeFanIn(job.place, job.children, counts)
   );
 }
 
 /** `counts` is set only for a waiting parent. `parent-release` checks the counts of a released one. */
-function describeFanIn(hasPlace: boolean, total = -1, counts?: ChildCounts): string {
+function describeFanIn(place: Place | undefined, total = -1, counts?: ChildCounts): string {
   const released = total < 0 ? "no parent" : `a released parent of ${total}`;
-  return `place ${hasPlace}, ${counts === undefined ? released : `waiting with ${describeCounts(counts)}`}`;
+  const held = place ? `${place.index} in ${place.group}/${place.queue}/${place.sequence}` : "none";
+  return `place ${held}, ${counts === undefined ? released : `waiting with ${describeCounts(counts)}`}`;
 }
 
 function describeJob(

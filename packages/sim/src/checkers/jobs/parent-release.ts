@@ -3,42 +3,25 @@
  * condition requires, unless a reschedule has accepted incomplete work. Every delivery, also of a dead letter or after
  * a redrive, has the counts of the release. A lookup has counts that the parent had during the call.
  */
-import {
-  describeCounts,
-  isComplete,
-  type Parent,
-  Places,
-} from "../../auditor/jobs/fan-in-model.ts";
+import { describeCounts, isComplete, type Parent } from "../../auditor/jobs/fan-in-model.ts";
 import type { ChildCounts, GrantedMessage } from "../../history/event.ts";
 import type { Call } from "../../history/history.ts";
-import { type JobCheck, type JobQueue, overlapMs } from "./job-facts.ts";
-
-/** A parent, and where it has waited. */
-interface Located {
-  readonly parent: Parent;
-  readonly home: JobQueue;
-  readonly sequence: number;
-}
+import { type JobCheck, overlapMs } from "./job-facts.ts";
+import { endedBy, type Located, locateParents } from "./located-parents.ts";
 
 /** Compares the deliveries and lookups of parents with the model. */
 export const parentRelease: JobCheck = {
   name: "parent-release",
   promise: "a parent runs only once its condition holds, and its counts are right",
   *check({ queues, calls }) {
-    const parents = new Map(
-      queues.flatMap((home) =>
-        [...home.model.jobs.parents].map(([sequence, parent]) => [
-          parent.id,
-          { parent, home, sequence },
-        ]),
-      ),
-    );
+    const parents = new Map(locateParents(queues).map((each) => [each.parent.id, each]));
     for (const call of calls) {
       const { invoked, completed } = call;
       if (completed?.response.kind === "granted") {
         for (const message of completed.response.messages) {
           const located = parents.get(message.messageId);
-          const ended = located && endedBy(completed.atMs, located, queues);
+          const ended =
+            located && endedBy(completed.atMs, located, queues).count(located.parent.total);
           const what = checkDelivery(message, located?.parent, ended);
           if (what !== undefined) yield `${message.body} was delivered ${what}`;
         }
@@ -50,18 +33,6 @@ export const parentRelease: JobCheck = {
     }
   },
 };
-
-/** Counts the places of a parent from the endings in all groups up to a true time, regardless of any report. */
-function endedBy(ms: number, located: Located, queues: readonly JobQueue[]): ChildCounts {
-  const places = new Places();
-  for (const { model, log } of queues) {
-    for (const { place, state, index } of model.jobs.endings) {
-      const isOwn = place.queue === located.home.model.id && place.sequence === located.sequence;
-      if (isOwn && log.timeOf(index) <= ms) places.raise(place.index, state);
-    }
-  }
-  return places.count(located.parent.total);
-}
 
 function checkDelivery(
   { children, grantedAt }: GrantedMessage,
@@ -79,11 +50,16 @@ function checkDelivery(
 
 function checkLookup({ invoked, completed }: Call, { parent, home }: Located): string | undefined {
   if (completed?.response.kind !== "result") return undefined;
-  const { children, isWaitingParent = false } = completed.response;
+  const { children, isWaitingParent = false, places } = completed.response;
   const timeOf = (index = Number.POSITIVE_INFINITY): number => home.log.timeOf(index);
   const endedAtMs = timeOf(parent.end?.index);
   if (isWaitingParent ? endedAtMs < invoked.atMs : completed.atMs < endedAtMs)
     return `says that it ${isWaitingParent ? "still waits" : "does not wait"}`;
+  if (places !== undefined && places.sentTotal !== parent.sentTotal)
+    return `says that it was sent with ${places.sentTotal} places, not ${parent.sentTotal}`;
+  const closedAtMs = timeOf(parent.closedAt);
+  if (places && (places.isClosed ? completed.atMs < closedAtMs : closedAtMs < invoked.atMs))
+    return `says that it is ${places.isClosed ? "closed" : "open"}`;
   if (children === undefined && !isWaitingParent) return undefined;
   const call = { fromMs: invoked.atMs, untilMs: completed.atMs };
   const during = parent.progress

@@ -1,10 +1,10 @@
 /**
  * Follows the parents that were waiting in a backup. A backup captures all groups at one instant, so each ending is
  * either in its parent or in an unreported block. No worker runs in the restored cluster, but children may expire
- * there.
+ * there. No client claims a place or closes a parent there, so both stay as they were in the backup.
  */
 import type { GroupId } from "@kqueuey/base";
-import { type QueueMachine, queueId } from "@kqueuey/queue";
+import { sequence as asSequence, messageIdRange, type QueueMachine, queueId } from "@kqueuey/queue";
 import { describeCounts, isComplete, type Parent } from "../../auditor/jobs/fan-in-model.ts";
 import type { ChildCounts } from "../../history/event.ts";
 import type { GroupAudit } from "../observed-groups.ts";
@@ -14,6 +14,7 @@ interface WaitingParent {
   readonly parent: Parent;
   readonly queue: number;
   readonly sequence: number;
+  readonly isClosed: boolean;
   /** The counts of the endings in the backup. */
   readonly ended: ChildCounts;
   /** The number of done places once the messages that were acknowledged during a later lease have left. */
@@ -43,12 +44,14 @@ export class RestoredParents {
     }
     for (const { group, last, id: queue, jobs } of queues) {
       for (const [sequence, parent] of jobs.parents) {
-        const { progress, end, total } = parent;
-        if ((progress[0]?.index ?? 0) > last || (end !== undefined && end.index <= last)) continue;
+        const { progress, end, closedAt = Number.POSITIVE_INFINITY } = parent;
+        const total = progress.findLast(({ index }) => index <= last)?.counts.total;
+        if (total === undefined || (end !== undefined && end.index <= last)) continue;
         const countIn = (ledger: PlaceLedger): ChildCounts =>
           ledger.placesOf({ group, queue, sequence }).count(total);
         const doneMax = countIn(acknowledged).done;
-        this.#waiting.push({ parent, queue, sequence, ended: countIn(ended), doneMax });
+        const isClosed = closedAt <= last;
+        this.#waiting.push({ parent, queue, sequence, isClosed, ended: countIn(ended), doneMax });
       }
     }
   }
@@ -60,15 +63,19 @@ export class RestoredParents {
 
   /** Compares the parents with the model, once the restored cluster has reported all of its blocks. */
   findDifference(machines: readonly QueueMachine[]): string | undefined {
-    for (const { parent, queue, sequence, ended, doneMax } of this.#waiting) {
+    for (const waiting of this.#waiting) {
+      const { parent, queue, sequence, isClosed, ended, doneMax } = waiting;
       const peek = { order: "all", after: sequence - 1, limit: 1 } as const;
       const [view] = machines.flatMap((each) => each.peek(queueId(queue), peek)?.messages ?? []);
       // A released parent may have expired, and a purge or a deletion may have been in progress.
       if (view?.sequence !== sequence) continue;
       const { children: counts, waitsForChildren = false } = view.job ?? {};
       const what = `${parent.body} ${waitsForChildren ? "waits" : "was released"} with ${describeCounts(counts)}`;
-      if (counts === undefined || waitsForChildren === isComplete(counts, parent.allowsFailures))
+      if (counts?.total !== ended.total) return `${what}, but had ${ended.total} places`;
+      if (waitsForChildren === (!isClosed && isComplete(counts, parent.allowsFailures)))
         return what;
+      const difference = findPlacesDifference(waiting, machines);
+      if (difference !== undefined) return `${what}, but ${difference}`;
       const lacksEndings =
         counts.done < ended.done || counts.done + counts.failed < ended.done + ended.failed;
       if (counts.done > doneMax || (waitsForChildren && lacksEndings))
@@ -76,4 +83,21 @@ export class RestoredParents {
     }
     return undefined;
   }
+}
+
+/** A lookup derives the total with which a parent was sent from its claims, so a lost claim changes that total. */
+function findPlacesDifference(
+  { parent, queue, sequence, isClosed }: WaitingParent,
+  machines: readonly QueueMachine[],
+): string | undefined {
+  for (const { secret, jobs } of machines) {
+    const range = { first: asSequence(sequence), count: 1 };
+    const id = secret && messageIdRange(secret, queueId(queue), range);
+    const places = id && jobs.result(queueId(queue), id)?.places;
+    if (places === undefined) continue;
+    if (places.isClosed !== isClosed) return `is ${isClosed ? "no longer " : ""}closed`;
+    if (places.sentTotal !== parent.sentTotal)
+      return `was sent with ${parent.sentTotal} places, not ${places.sentTotal}`;
+  }
+  return undefined;
 }

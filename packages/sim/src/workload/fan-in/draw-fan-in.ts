@@ -1,7 +1,7 @@
 /** Adds parents and children to the job workload of a plan. The additions are drawn from their own random stream. */
 import type { Plan } from "../../plan.ts";
 import { stream } from "../../random-streams.ts";
-import type { FanInPlan } from "../jobs/fan-in-plan.ts";
+import type { FanInPlan, FlowRates } from "../jobs/fan-in-plan.ts";
 import { JOB_QUEUE_PREFIX } from "../jobs/job-plan.ts";
 import { plainQueue, type QueuePlan, type WorkloadPlan } from "../plan.ts";
 
@@ -34,11 +34,25 @@ export function withFanIn(plan: Plan): Plan {
       redrive: rate(10_000),
       temporary: rate(10_000),
     },
+    flows: drawFlows(plan.seed),
   };
   const queues = [...workload.queues, ...missingQueues(workload)];
   const workers = workload.workers + fanIn.producers;
   const jobs = { ...workload, queues, workers, jobs: { fanIn, ...workload.jobs } };
   return { ...plan, jobs, faultyMs: plan.faultyMs + (isUpgrade ? AFTER_UPGRADE_MS : 0) };
+}
+
+function drawFlows(seed: number): FlowRates {
+  const random = stream(seed, "flows");
+  return {
+    join: random.pick([5_000, 9_000]),
+    repeat: random.pick([3_000, 8_000]),
+    lostSend: random.pick([0, 1_000, 3_000]),
+    burst: random.pick([0, 0, 500]),
+    cancel: random.pick([2_000, 5_000]),
+    interrupt: random.pick([2_000, 5_000]),
+    repair: random.pick([0, 1_500]),
+  };
 }
 
 /** Parents need a standard queue that is not a dead-letter queue. */

@@ -48,7 +48,7 @@ export class FanOutProducer {
 
   run(): void {
     this.#context.keepActing(this.#client, (done) => {
-      if (this.#context.allowsFanIn) this.#sendParent(undefined, done);
+      if (this.#context.allowsFanIn) this.sendParent(undefined, done);
       else done();
     });
   }
@@ -59,7 +59,8 @@ export class FanOutProducer {
     this.#send(this.#makeParent(total, undefined), { indexes: upTo(total), target }, done);
   }
 
-  #sendParent(place: Place | undefined, done: () => void): void {
+  /** Sends a parent, which is nested if it has a place, and then its children. */
+  sendParent(place: Place | undefined, done: () => void): void {
     const { random } = this.#client;
     const isSparse = happens(this.#client, this.#plan.rates.sparse);
     const total = isSparse ? random.pick(SPARSE_TOTALS) : random.between(0, this.#plan.childrenMax);
@@ -129,16 +130,28 @@ export class FanOutProducer {
       else this.#sendChildren(parent, address, indexes.slice(sent), done);
     };
     if (mayVary && happens(this.#client, this.#plan.rates.nested)) {
-      this.#sendParent({ index: first, ...address }, () => sendRest(1));
+      this.sendParent({ index: first, ...address }, () => sendRest(1));
       return;
     }
     const queue = target ?? random.pick([...workQueues, ...temporary]);
+    if (mayVary && this.#repairsIn(queue)) {
+      const child = { ...this.#maker.makeInSlot(queue), place: { index: first, ...address } };
+      this.#submit(queue, [{ needsFreeSlot: true, ...child }], () => sendRest(1));
+      return;
+    }
     const children = indexes.slice(0, length).map((index) => ({
       ...(target === undefined ? this.#maker.makeChild(queue, "send") : this.#makePlain(queue)),
       place: { index, ...address },
     }));
     const batch = random.shuffle([...children, ...this.#makeBystanders(queue)]);
     this.#submit(queue, batch, () => sendRest(length));
+  }
+
+  #repairsIn({ fifo, jobs }: KnownQueue): boolean {
+    const { allowsFlows, plan } = this.#context;
+    // A plan without slots may be short of memory, and the model cannot predict when a queue then refuses them.
+    const hasSlots = fifo === undefined && !jobs?.isTemporary && plan.jobs?.rates.slot !== 0;
+    return allowsFlows && hasSlots && happens(this.#client, this.#plan.flows?.repair);
   }
 
   /** Messages with nothing but a priority share one job record, which must never get a place. */

@@ -13,16 +13,29 @@ export function forceStalledParents(context: WorkloadContext, client: Client): v
   context.later(POLL_INTERVAL_MS, () => {
     const stalled = stalledParents(context);
     const nested = stalled.filter(({ job }) => job?.hasPlace);
-    for (const { partition, sequence: message } of nested.length > 0 ? nested : stalled) {
-      const change = client.random.chance(1, 4)
-        ? ({ action: "cancel", message, delayMs: 0 } as const)
-        : ({ action: "reschedule", message, delayMs: 0, acceptsIncomplete: true } as const);
-      context.busy += 1;
-      context.submit(client, changeRequest(partition, change, client.ids.next(), false), () => {
-        context.busy -= 1;
-      });
-    }
+    for (const parent of nested.length > 0 ? nested : stalled)
+      endParent(context, client, parent, client.random.chance(1, 4));
     forceStalledParents(context, client);
+  });
+}
+
+/** A closed parent refuses to be forced, and is then cancelled. */
+function endParent(
+  context: WorkloadContext,
+  client: Client,
+  parent: PeekedMessage,
+  cancels: boolean,
+): void {
+  const { partition, sequence: message } = parent;
+  const change = cancels
+    ? ({ action: "cancel", message, delayMs: 0 } as const)
+    : ({ action: "reschedule", message, delayMs: 0, acceptsIncomplete: true } as const);
+  const request = changeRequest(partition, change, client.ids.next(), false);
+  context.busy += 1;
+  context.submit(client, request, ({ response }) => {
+    context.busy -= 1;
+    if (response.kind === "job" && response.result === "parent-closed")
+      endParent(context, client, parent, true);
   });
 }
 

@@ -20,6 +20,24 @@ export interface FanInRates {
   readonly temporary: number;
 }
 
+/** The probability of each use of flows at each opportunity, out of 10,000. They need feature level 11. */
+export interface FlowRates {
+  /** The handler of a child sends a parent that joins the child's own parent. Any other delivery skips that call. */
+  readonly join: number;
+  /** An earlier handler repeats its call, as one does that has lost a response or outlasted its lease. */
+  readonly repeat: number;
+  /** A handler stops between its claim and its send. */
+  readonly lostSend: number;
+  /** A handler claims more places at once than one block of claims holds, and sends nothing. */
+  readonly burst: number;
+  /** An operator's action is the cancellation of a flow. */
+  readonly cancel: number;
+  /** A cancellation stops after it has closed some parents. */
+  readonly interrupt: number;
+  /** A producer sends a child that needs a free slot, as a repair does. */
+  readonly repair: number;
+}
+
 /** The clients that send parents and children. The workers of the job workload process them. */
 export interface FanInPlan {
   readonly producers: number;
@@ -28,4 +46,6 @@ export interface FanInPlan {
   /** If not 0, one parent has this many children, which all go to a queue of their own. */
   readonly wideChildren: number;
   readonly rates: FanInRates;
+  /** If set, handlers add places to their parents, and an operator cancels whole flows. */
+  readonly flows?: FlowRates | undefined;
 }

@@ -1,10 +1,10 @@
 /** Builds the requests that pause, resume, limit and cancel whole message groups. */
-import { encodeCancelMatching, encodeChangeGroups, type QueueId } from "@kqueuey/queue";
-import type { GroupScan } from "../../history/event.ts";
+import { encodeChangeGroups, type QueueId } from "@kqueuey/queue";
+import type { Scan } from "../../history/event.ts";
 import { commandOf, type KnownQueue, keyOf, type Request } from "../commands.ts";
 import type { NamedRequestId } from "../request-ids.ts";
 import type { Limit } from "./job-plan.ts";
-import { jobRequest } from "./job-requests.ts";
+import { cancelMatchingRequest } from "./job-requests.ts";
 
 /** A change of one message group. A part of a limit that is undefined stays as it is. */
 export type NamedGroupChange = { readonly group: string } & (
@@ -15,6 +15,12 @@ export type NamedGroupChange = { readonly group: string } & (
       readonly rate: Limit["rate"] | null;
     }
 );
+
+/** One step of the cancellation of a message group's messages. */
+interface GroupStep extends Pick<Scan, "from" | "end" | "includesRunning"> {
+  readonly group: string;
+  readonly source?: QueueId;
+}
 
 /** Builds a change of message groups, which group 0 executes. */
 export function changeGroupsRequest(
@@ -36,20 +42,14 @@ export function changeGroupsRequest(
 /** Builds one step of a cancellation. With `source`, it cancels only the dead letters from that queue. */
 export function scanRequest(
   partition: KnownQueue,
-  { source, ...step }: Omit<GroupScan, "partition" | "source"> & { readonly source?: QueueId },
+  { source, ...step }: GroupStep,
   id: NamedRequestId,
 ): Request {
-  const { group, from, end, includesRunning } = step;
   const filter = [
-    { kind: "group", key: keyOf(group) } as const,
+    { kind: "group", key: keyOf(step.group) } as const,
     ...(source === undefined
       ? []
       : [{ kind: "source", sources: [{ kind: "queue", id: source }] } as const]),
   ];
-  const action = includesRunning ? "cancel-running" : "cancel";
-  const request = jobRequest(action, partition, id, (writer, target) =>
-    encodeCancelMatching(writer, { ...target, action, from, end, filter }),
-  );
-  const scan = { partition: partition.id, source, ...step };
-  return { ...request, operation: { kind: "job", action, queue: partition.name, scan } };
+  return cancelMatchingRequest(partition, { source, ...step }, filter, id);
 }

@@ -45,6 +45,11 @@ export class JobMaker {
     return this.#make(queue, origin, { ...this.#rates, unique: 0 });
   }
 
+  /** Makes a child with a slot, for a queue that supports slots. */
+  makeInSlot(queue: KnownQueue): NewJob {
+    return this.#make(queue, "send", { ...this.#rates, unique: 0, slot: 10_000 });
+  }
+
   makeWithoutSlot(queue: KnownQueue, origin: Origin): NewJob {
     return this.#make(queue, origin, { ...this.#rates, slot: 0 });
   }

@@ -5,6 +5,7 @@ import { encodeUtf8 } from "@kqueuey/base";
 import {
   type CompletionFields,
   DEAD_LETTER_NOW,
+  encodeCancelMatching,
   encodeChangeMessage,
   encodeComplete,
   encodeCompleteBatch,
@@ -12,6 +13,7 @@ import {
   encodeReleaseJobs,
   encodeSendJobs,
   encodeTombstoneEarlier,
+  type FilterTerm,
   fencingToken,
   type JobAttributes,
   type JobMessage,
@@ -24,7 +26,7 @@ import {
   sequence,
 } from "@kqueuey/queue";
 import { crc32 } from "../../digests.ts";
-import type { MessageId } from "../../history/event.ts";
+import type { MessageId, Scan } from "../../history/event.ts";
 import {
   commandOf,
   destinationOf,
@@ -138,6 +140,22 @@ export function jobRequest(
     group: queue.group,
     requestKey: id.key,
   };
+}
+
+/** Builds one step of a cancellation. `step` describes the filter in the history. */
+export function cancelMatchingRequest(
+  partition: KnownQueue,
+  step: Omit<Scan, "partition">,
+  filter: readonly FilterTerm[],
+  id: NamedRequestId,
+): Request {
+  const { from, end, includesRunning } = step;
+  const action = includesRunning ? "cancel-running" : "cancel";
+  const request = jobRequest(action, partition, id, (writer, target) =>
+    encodeCancelMatching(writer, { ...target, action, from, end, filter }),
+  );
+  const scan = { partition: partition.id, ...step };
+  return { ...request, operation: { kind: "job", action, queue: partition.name, scan } };
 }
 
 /** Builds an extension with a progress report. */

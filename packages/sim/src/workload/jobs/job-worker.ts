@@ -70,11 +70,18 @@ export class JobWorker {
           const receipt = { isFlagged: context.isFlagged(held.token), ...held };
           const workMs = this.#happens(context.plan.rates.late) ? LATE_MS : random.pick(WORK_MS);
           if (this.#isInterrupted(receipt)) this.#interrupt(receipt);
-          else context.later(workMs, () => this.#work(receipt));
+          else this.#start(receipt, workMs);
         }
         context.later(random.pick(WORK_MS), () => this.run());
       },
     );
+  }
+
+  #start(receipt: HeldReceipt, workMs: number): void {
+    const context = this.#context;
+    const work = (): void => context.later(workMs, () => this.#work(receipt));
+    if (receipt.hasPlace && context.handleChild !== undefined) context.handleChild(receipt, work);
+    else work();
   }
 
   #work(receipt: HeldReceipt): void {
