@@ -122,7 +122,8 @@ export function createParentQueues(choices: Choices): Step[] {
   return [PARENTS.deadLetters, PARENTS].map((queue) => createQueue(choices, queue));
 }
 
-function parentMessage(choices: Choices): Parent["message"] {
+/** Draws the message of a parent. */
+export function parentMessage(choices: Choices): Parent["message"] {
   const body = choices.newLabel();
   return {
     body,
@@ -135,19 +136,19 @@ function parentMessage(choices: Choices): Parent["message"] {
 }
 
 /** Draws a child or an heir, which may be neither unique nor have a key of its own. */
-function child(choices: Choices, queue: QueueRole): AddressedMessage {
+export function child(choices: Choices, queue: QueueRole): AddressedMessage {
   const draw = choices.random.chance(1, 2) ? anyMessage : plainMessage;
   const { key: _key, replace: _replace, ...message } = draw(choices, queue);
   return { queue: queue.name, message };
 }
 
 /** `fanOut` and an heir wait for room in a full queue, and would then race with later steps. */
-function unboundedSource({ random, sources }: Choices): QueueRole {
+export function unboundedSource({ random, sources }: Choices): QueueRole {
   return random.pick(sources.filter(({ kind }) => kind !== "bounded"));
 }
 
 /** Draws the steps that finish a child, let it fail, or pass its place to an heir that is then ended in turn. */
-function endChild(choices: Choices, { queue, message }: AddressedMessage): Step[] {
+export function endChild(choices: Choices, { queue, message }: AddressedMessage): Step[] {
   const { random } = choices;
   const target = { queue, label: message.body };
   const fail = [receiveAll(queue), release(queue, [target.label], { error: "failed" })];
@@ -189,7 +190,8 @@ function changeParent(choices: Choices, { message }: Parent): Step[] {
   return random.pick(changes)();
 }
 
-function readParent(choices: Choices, { message }: Parent): Step[] {
+/** Draws the steps that read a parent, and may receive it. */
+export function readParent(choices: Choices, { message }: Parent): Step[] {
   const target = { queue: PARENTS.name, label: message.body };
   const { name } = PARENTS;
   const receive = choices.uses("sqs") ? sqsReceiveAll(name) : receiveAll(name);
@@ -198,12 +200,12 @@ function readParent(choices: Choices, { message }: Parent): Step[] {
 }
 
 /** Makes a step wait until every ending of a child has reached its parent. */
-function afterReports(inner: Step): Step {
+export function afterReports(inner: Step): Step {
   return precededBy(({ deployment }) => deployment.awaitReports(), inner);
 }
 
 /** Makes the step that sends a parent turn on the waits for reports. */
-function sendingParent({ allowFailures }: LabelledMessage, inner: Step): Step {
+export function sendingParent({ allowFailures }: LabelledMessage, inner: Step): Step {
   const prepare = (caller: Caller): Promise<void> => {
     caller.deployment.hasParents = true;
     caller.allowsFailures ||= allowFailures === true;
@@ -220,17 +222,18 @@ function precededBy(prepare: (caller: Caller) => Promise<void>, inner: Step): St
   };
 }
 
-function fanOut({ message, children: drawn }: Parent): Step {
+/** A step that sends a parent and its children. */
+export function fanOut({ message, children: drawn }: Parent): Step {
   const simplify = (each: AddressedMessage): AddressedMessage[] =>
     simplerMessages(each.message).map((simpler) => ({ ...each, message: simpler }));
   const create = (children: readonly AddressedMessage[]): Step =>
     step(callText("fanOut", message, ...children), async (caller) => {
-      const { messageId } = await caller.client.fanOut({
+      const { messageId, unrepaired } = await caller.client.fanOut({
         parent: { queue: caller.queue(PARENTS.name), ...message },
         children: children.map((each) => ({ queue: caller.queue(each.queue), ...each.message })),
       });
       caller.learn(message.body, PARENTS.name, messageId);
-      return messageId;
+      return { messageId, unrepaired };
     });
   return sendingParent(
     message,

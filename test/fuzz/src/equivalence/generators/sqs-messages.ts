@@ -50,11 +50,11 @@ export function sendThroughSqs(queue: string, message: LabelledMessage, complete
     const input = { QueueUrl: urlOf(queue), ...toEntry(caller, queue, message, completes) };
     const output = await callSqs<SendMessageResult>(caller, "SendMessage", input);
     caller.learn(message.body, queue, output.MessageId ?? "");
-    // The digest of a completing send covers the receipt handle, and that of a child covers the id of its parent.
+    // The digest of a completing or joining send covers a receipt handle, and that of a child covers its parent's id.
     return {
       ...output,
       ...(completes && { MD5OfMessageAttributes: "" }),
-      ...(message.parent && { MD5OfMessageSystemAttributes: "" }),
+      ...((message.parent ?? message.joins) && { MD5OfMessageSystemAttributes: "" }),
     };
   };
   return step(
@@ -92,6 +92,7 @@ function toEntry(
     allowFailures: message.allowFailures,
     parent: parent && `${parent.queue} ${parent.id} ${parent.index}`,
     inheritsParent: message.inheritsParent,
+    joins: message.joins,
   });
   return {
     MessageBody: message.body,

@@ -9,6 +9,7 @@ import type { Choices, Generator, ProgramKind } from "./choices.ts";
 import { DEAD_LETTER_GENERATORS } from "./dead-letters.ts";
 import { EXPORT_GENERATORS } from "./exports.ts";
 import { createParentQueues, FAN_IN_GENERATORS } from "./fan-in.ts";
+import { FLOW_GENERATORS, FLOW_SEND_GENERATORS } from "./flows.ts";
 import { HISTORY } from "./history.ts";
 import { endRound, INSPECTION_GENERATORS } from "./inspection.ts";
 import { JOB_GENERATORS } from "./jobs.ts";
@@ -38,6 +39,7 @@ const OPERATION_GENERATORS: Readonly<Record<QueueOperation, Generator>> = {
   ...SCHEDULE_GENERATORS,
   ...SELECTION_GENERATORS,
   ...GROUP_GENERATORS,
+  ...FLOW_GENERATORS,
   replaceText: PERMISSIONS,
 };
 
@@ -54,6 +56,7 @@ const GENERATORS: Readonly<Record<string, Generator>> = {
   history: HISTORY,
   uniqueSlots: UNIQUE_SLOTS,
   ...FAN_IN_GENERATORS,
+  ...FLOW_SEND_GENERATORS,
   keptCost: KEPT_COST,
 };
 
