@@ -61,12 +61,14 @@ export async function sendLines(context: CliContext, call: LinesCall): Promise<v
   let sent = 0;
   let duplicates = 0;
   let unmatched = 0;
+  let unrepaired: readonly number[] = [];
   let stop: LineFailure | undefined;
   while (!reader.hasEnded && stop === undefined && failures.length < FAILURES_MAX) {
     const part = await sendBatch(context, call, reader);
     sent += part.sent;
     duplicates += part.duplicates;
     unmatched += part.unmatched;
+    unrepaired = unrepaired.concat(part.unrepaired);
     failures.push(...part.failures);
     stop = part.failures.find(({ error }) => !PER_MESSAGE_ERRORS.has(error.code));
     progress.show({ done: sent, fraction: context.inputPart?.() });
@@ -80,11 +82,13 @@ export async function sendLines(context: CliContext, call: LinesCall): Promise<v
       sent,
       ...(duplicates === 0 ? {} : { duplicates }),
       ...(unmatched === 0 ? {} : { unmatched }),
+      ...(unrepaired.length === 0 ? {} : { unrepaired }),
       failed: failures.length,
       failures: failures.map(failureToJson),
     },
     text: `${done} ${formatMessages(sent - duplicates)}${dropped}${unrouted}\n`,
   });
+  warnOfUnrepaired(context, unrepaired);
   if (reader.index === 0 && failures.length === 0) {
     const what = reader.line === 0 ? "was empty" : `had no lines to ${call.verb}`;
     context.err(`kqueuey: standard input ${what}\n`);
@@ -92,6 +96,16 @@ export async function sendLines(context: CliContext, call: LinesCall): Promise<v
   // If the target never existed, there is nothing to resume, and the usual report can suggest the right name.
   if (stop?.index === 0 && MISSING_TARGET_ERRORS.has(stop.error.code)) throw stop.error;
   if (failures.length > 0) throw reportFailures(context, { failures, stop, reader, done });
+}
+
+/** Names the failed places for which a repeated send of children has stored nothing. */
+export function warnOfUnrepaired(context: CliContext, indexes: readonly number[] = []): void {
+  if (indexes.length === 0) return;
+  const more = indexes.length > FAILURES_SHOWN_MAX ? ", ..." : "";
+  const shown = indexes.slice(0, FAILURES_SHOWN_MAX).join(", ") + more;
+  context.err(
+    `kqueuey: the parent still has failed places (${shown}): redrive their dead letters, or send the children as JSON lines with "repair": true in their "parent"\n`,
+  );
 }
 
 async function sendBatch(
@@ -102,6 +116,7 @@ async function sendBatch(
   readonly sent: number;
   readonly duplicates: number;
   readonly unmatched: number;
+  readonly unrepaired: readonly number[];
   readonly failures: readonly LineFailure[];
 }> {
   const messages = reader.nextBatch();
@@ -125,8 +140,8 @@ async function sendBatch(
     error,
   }));
   const failures = [...failed, ...reader.takeRejected()].sort((a, b) => a.line - b.line);
-  const { sent, duplicates = 0, unmatched = 0 } = result;
-  return { sent, duplicates, unmatched, failures };
+  const { sent, duplicates = 0, unmatched = 0, unrepaired = [] } = result;
+  return { sent, duplicates, unmatched, unrepaired, failures };
 }
 
 function reportFailures(
