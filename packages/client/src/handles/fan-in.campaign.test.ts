@@ -172,15 +172,13 @@ describe("fanOut", () => {
     expect(errors).toHaveLength(1);
   });
 
-  test("an expired child is not sent again, but a nested parent without children can fill its place", async () => {
+  test("a nested parent without children can fill the place of an expired child", async () => {
     const cluster = await startJobCluster();
     const { client, kq } = cluster;
     const fanOut = { parent: PARENT, children: [{ queue: "other", body: "a", ttlMs: 1_000 }] };
     const { messageId: id } = await client.fanOut(fanOut);
     await kq.advance("5s");
     await untilCounts(cluster, id, { done: 0, failed: 1 });
-    await client.fanOut(fanOut);
-    expect(await textsIn(client, "other")).toEqual([]);
     const parent = { queue: "q", id, index: 0 };
     await client.queue("other").send({ body: "a", parent, key: "again", children: 0 });
     client.queue("other").work(() => undefined);

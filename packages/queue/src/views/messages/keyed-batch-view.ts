@@ -16,7 +16,10 @@ import {
 import type { Outcome, SentOutcome } from "../../format/commands/outcome.ts";
 import { messageOfRecord } from "../../format/dedup/key-marks.ts";
 import { isKeyHash } from "../../format/dedup/request-hash.ts";
+import { commandSpec } from "../../format/entries/command-spec.ts";
+import { fieldsOf } from "../../format/routing/addressing.ts";
 import { keyReleaseOf } from "../../format/routing/key-claim.ts";
+import { readSendMessages } from "../../format/routing/send-messages.ts";
 import type { Core } from "../../state/core.ts";
 
 /** What a leader proposes for a keyed batch. */
@@ -53,6 +56,8 @@ export function prepareKeyedBatch(
     // The first attempt has released every key that this call may use again.
     const original = record && !earlier && isKeyHash(hash) ? messageOfRecord(record) : undefined;
     const isFree = original !== undefined && wasCancelledBefore(core, original, marker);
+    // The sender must propose such a child again, so that it cannot replace a newer message.
+    if (isFree && core.rules.hasFlows && isChildInSlot(part)) break;
     if (isFree) releases.push(keyReleaseOf(queueId, original));
     const outcome = record === undefined || isFree ? undefined : replayOutcome(of, record);
     if (outcome === undefined) parts.push(part);
@@ -65,6 +70,14 @@ export function prepareKeyedBatch(
     command: isUnchanged ? command : encodeKeyedBatch({ ...batch, newFrom, parts }),
     complete: (outcome) => (isUnchanged ? outcome : withKnownParts(outcome, known)),
   };
+}
+
+function isChildInSlot(part: Uint8Array): boolean {
+  const { kind } = commandSpec(part);
+  if (kind !== "sendJobs") return false;
+  return readSendMessages(kind, part, fieldsOf(part)).some(
+    ({ options }) => options.place !== undefined && options.slot !== undefined,
+  );
 }
 
 function withKnownParts(outcome: Outcome, known: readonly (SentOutcome | undefined)[]): Outcome {

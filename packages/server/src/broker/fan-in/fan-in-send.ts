@@ -1,6 +1,6 @@
 /** Sends a batch that has parents or children. */
 import { must } from "@kqueuey/base";
-import { KQueueyError } from "@kqueuey/contract";
+import { KQueueyError, NO_MESSAGE_ID } from "@kqueuey/contract";
 import { messageId, messageIdBytes, nestedMarkOf, parentMarkOf, sequence } from "@kqueuey/queue";
 import type { CallContext } from "../call-context.ts";
 import { mayBeRetry } from "../calls/command-outcomes.ts";
@@ -11,6 +11,7 @@ import type { QueueCalls } from "../calls/queue-calls.ts";
 import type { NewMessage, SendResult } from "../new-message.ts";
 import { readResultView } from "../results/results.ts";
 import type { Sender } from "../send/sender.ts";
+import { sendRepairing } from "./child-repairs.ts";
 import { ParentLookups } from "./parent-lookups.ts";
 import { waitingParentOf } from "./waiting-parent.ts";
 
@@ -25,7 +26,7 @@ export async function sendWithFanIn(
 ): Promise<readonly SendResult[]> {
   const parents = new ParentLookups(calls, context);
   const messages = await Promise.all(given.map((each) => parents.prepare(queue, each, false)));
-  const results = await sender.send(context, queue, messages);
+  const results = await sendRepairing({ calls, sender, parents, context, queue }, messages);
   const checked = results.map(async (result, at): Promise<SendResult> => {
     const message = must(messages[at], "a message for each result");
     const isKeyedParent =
@@ -33,6 +34,7 @@ export async function sendWithFanIn(
     // A retry does not always report its duplicates.
     if (!isKeyedParent || !result.ok || !(result.duplicate === true || mayBeRetry(context)))
       return result;
+    if (result.messageId === NO_MESSAGE_ID) return result;
     const conflict = await calls.onQueue(context, queue, (location) =>
       describeConflict(calls, { context, queue, location }, message, result),
     );

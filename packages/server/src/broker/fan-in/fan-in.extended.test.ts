@@ -97,8 +97,8 @@ describe.each([1, 3])("with %i partitions", (partitions) => {
     const [first] = await bench.send("q", [child(id, 0)]);
     const failing = await bench.receiveOne("q");
     expect(failing).toMatchObject({ hasParent: true, deduplicationId: `${id}:0` });
-    await bench.release("q", failing, { isFinal: true });
     expect(await bench.outcomes("q", childrenOf(id, 3))).toEqual(["duplicate", "stored", "stored"]);
+    await bench.release("q", failing, { isFinal: true });
     expect(await bench.finishChildren()).toEqual([]);
     const children = { total: 3, done: 2, failed: 1, pending: 0, failedIndexes: [0] };
     expect(await bench.countsOf(id)).toEqual(children);
