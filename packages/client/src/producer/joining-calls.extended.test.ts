@@ -206,7 +206,7 @@ test("a handler cannot send a parent without a key, a nested parent, or a parent
   const flow = await startFlow();
   // Clusters with the same seed would accept each other's receipts.
   const other = await startFlow({
-    faults: { seed: 2, lostResponses: 0, lateFrames: 0, leaderCrashes: 0 },
+    faults: { seed: 2, lostResponses: 0, lateFrames: 0, deadLeaders: 0 },
   });
   const document = { queue: "documents", data: 0, key: "d" };
   let outcomes: string[] = [];
