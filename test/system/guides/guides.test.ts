@@ -179,8 +179,10 @@ describe("the Python guide", () => {
   test("the parent of a Python job waits for the document that the job finds", async ({ skip }) => {
     const boto3 = [join(requireTool(TOOLS.boto3, skip), "bin", "python"), "-W", "ignore"];
     const stages = ["pages", "translations", "documents"];
-    const queues = ["collections", "uploads", ...stages];
+    const queues = ["uploads", ...stages];
     const { deployment, key, port, cwd, python, start } = await prepare(skip, "split", queues);
+    // The key has no right on this queue, because the receipt is enough to join a parent.
+    await deployment.asAdmin((client) => client.createQueue("collections"));
     const { messageId } = await deployment.asAdmin((client) =>
       client.fanOut({
         parent: { queue: "collections", body: "all", key: "all" },

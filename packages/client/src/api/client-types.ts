@@ -155,6 +155,8 @@ export interface ClusterClient extends AsyncDisposable {
    * what is missing, sends each failed child again once, and succeeds if the parent has already run. It rejects if the
    * number of children or `allowFailures` differs. `timeoutMs` applies to each request.
    *
+   * In the handler of a child, the child's own parent also waits for the new one. See the option `joins`.
+   *
    * With `parent: { queue, id }`, the call repairs a waiting parent at any time. It sends every failed child again, and
    * rejects if a place stays failed.
    */

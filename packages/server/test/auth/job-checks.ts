@@ -140,6 +140,32 @@ export const JOB_CHECKS: Readonly<Record<string, (fixture: Fixture) => Promise<v
       assert.equal(Object(children).pending, 1);
     },
 
+  "a receipt lets a key join the parent of that job, but only in a queue to which it may send":
+    async (fixture) => {
+      const [queue, outer, inner] = [
+        await newQueue(fixture),
+        await newQueue(fixture),
+        await newQueue(fixture),
+      ];
+      await fixture.makeKey("splitter", [`send:${inner}`]);
+      const send = async (key: string, to: string, job: JsonObject): Promise<string> => {
+        const message = { text: "x", job, ...("children" in job && { deduplicationId: "k" }) };
+        const { results, code } = await fixture.call("Send", key, {
+          queue: to,
+          messages: [message],
+        });
+        return String(code ?? Object(results)[0].messageId);
+      };
+      const messageId = await send("owner", outer, { children: 1 });
+      await send("owner", queue, { parent: { queue: outer, id: messageId, index: 0 } });
+      const { messages } = await fixture.call("Receive", "owner", { queue, ...LEASE });
+      const job = { children: 0, joins: String(Object(messages)[0].receiptHandle) };
+      assert.equal(await send("splitter", queue, job), "permission_denied");
+      await send("splitter", inner, job);
+      const { children } = await fixture.call("GetResult", "owner", { queue: outer, messageId });
+      assert.equal(Object(children).total, 2);
+    },
+
   "a key that may only send awaits and cancels its own messages, and no others": async (
     fixture,
   ) => {
