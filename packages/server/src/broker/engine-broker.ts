@@ -11,6 +11,7 @@ import { QueueCalls } from "./calls/queue-calls.ts";
 import { deleteDeadLetters } from "./dead-letters/deletion.ts";
 import { describeDeadLetters } from "./dead-letters/description.ts";
 import { sendWithFanIn } from "./fan-in/fan-in-send.ts";
+import { cancelFlow } from "./fan-in/flow-cancellation.ts";
 import { FlowChildren } from "./fan-in/flow-children.ts";
 import { JoiningSender } from "./fan-in/joining-sender.ts";
 import { Completions } from "./follow-ups/completions.ts";
@@ -90,6 +91,7 @@ export function createEngineBroker(engine: NodeEngine, deps: EngineBrokerDeps): 
       describeDeadLetters(calls, context, queue, { query, access }),
     deleteDeadLetters: (...args) => deleteDeadLetters(calls, ...args),
     cancelMessages: (...args) => cancelMessages(calls, ...args),
+    cancelFlow: (...args) => cancelFlow(calls, ...args),
     getResult: (...args) => readResults(calls, ...args),
     listWorkers: (...args) => listWorkers(calls, ...args),
     listClusterWorkers: (...args) => listClusterWorkers(calls, ...args),

@@ -13,7 +13,6 @@ import {
   errorWithReason,
   KQueueyError,
   RELAXED_LIMITS,
-  uuidText,
   whyUnsupported,
 } from "@kqueuey/contract";
 import { encodeChangeMessage, type JobResult, type QueueId, type RequestId } from "@kqueuey/queue";
@@ -46,9 +45,7 @@ import { findOwnMessage } from "../dead-letters/own-message.ts";
 import { findOwners, type Owner, recordedSourceOf } from "../dead-letters/ownership.ts";
 import { needsSendRight, supportsPlans } from "../dead-letters/redrive.ts";
 import { resolveSelection, selectedOwnerOf } from "../dead-letters/selection.ts";
-import { catalogueWithFlows } from "../fan-in/place-holders.ts";
 import type {
-  CancelledFlow,
   CancelTarget,
   ChangeOutcome,
   FlowTarget,
@@ -58,8 +55,6 @@ import type {
 } from "../job-api.ts";
 import { describeInvalidSlot, kindOf } from "../messages/job-options.ts";
 import { senderOf } from "../messages/ownership.ts";
-import { FlowCancellation } from "./flow-cancellation.ts";
-import { findRoot } from "./flow-root.ts";
 import { findIdOfKey } from "./key-lookup.ts";
 
 /** A request to change one message. */
@@ -102,35 +97,30 @@ export class MessageChanges {
     return this.#change(context, queue, { action: "cancel", target, checkAccess });
   }
 
-  /** Cancels the root last, so that a repeat finds it, and so that its key is not freed while its flow still runs. */
-  async cancelFlow(
+  /**
+   * Cancels the root of a flow after `before` has run. If that returns a result, the root stays. `before` also runs for
+   * a message that has ended, but not in the retry of a call that has succeeded, whose key may belong to a new flow.
+   */
+  cancelRoot<Result>(
     context: CallContext,
     queue: string,
-    target: FlowTarget,
-    checkAccess?: (queue: string) => void,
-  ): Promise<CancelledFlow> {
-    const calls = this.#calls;
-    await catalogueWithFlows(calls, context);
-    const change = { action: "cancel", target, checkAccess, isRoot: true } as const;
-    let descendants = 0;
-    return calls.onQueue(context, queue, async (location): Promise<CancelledFlow> => {
+    given: Pick<MessageChange, "checkAccess"> & { readonly target: FlowTarget },
+    before: (call: QueueCall, id: Uint8Array, found?: Located) => Promise<Result | undefined>,
+  ): Promise<ChangeOutcome | Result> {
+    const { target } = given;
+    const change = { action: "cancel", isRoot: true, ...given } as const;
+    return this.#calls.onQueue(context, queue, async (location) => {
       const call = { context, queue, location, change, sent: new Map<QueueId, number>() };
       const id =
         "key" in target
-          ? await findIdOfKey(calls, call, target.key)
+          ? await findIdOfKey(this.#calls, call, target.key)
           : parseMessageId(target.messageId);
       const found = id && (await this.#find(call, id));
-      // After an earlier attempt has succeeded, the key may belong to a new flow.
       const earlier = await this.#earlierResult(call);
-      if (earlier !== undefined || id === undefined)
-        return { outcome: outcomeOf(call, earlier ?? "gone"), descendants };
+      if (earlier !== undefined || id === undefined) return outcomeOf(call, earlier ?? "gone");
       if (found === "partial") throw partialSearchError();
       if (found !== undefined) await this.#check(call, found);
-      const flow = new FlowCancellation(calls, context, checkAccess);
-      const isComplete = await flow.run(await findRoot(calls, call, id, found));
-      descendants += flow.cancelled;
-      if (!isComplete) return { outcome: "unfinished", messageId: uuidText(id, 0), descendants };
-      return { outcome: await this.#changeById(call, id), descendants };
+      return (await before(call, id, found)) ?? this.#changeById(call, id);
     });
   }
 
@@ -353,7 +343,7 @@ export class MessageChanges {
 }
 
 /** A message that a lookup has found. */
-interface Located extends Pick<FoundMessage, "where"> {
+export interface Located extends Pick<FoundMessage, "where"> {
   readonly message: InspectedMessage["view"];
   /** The queue that the call names, or its dead-letter queue. */
   readonly store: string;

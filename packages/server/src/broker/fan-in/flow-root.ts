@@ -5,12 +5,12 @@ import {
   type StoredMessage,
   sequenceOfId,
 } from "@kqueuey/queue";
-import type { InspectedMessage } from "@kqueuey/replica";
 import { type Holder, holdersOf } from "../calls/holders.ts";
 import type { QueueCall } from "../calls/message-finder.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
 import { readSources } from "../dead-letters/store-counts.ts";
-import { addressOf, catalogueWithFlows, groupsOf } from "../fan-in/place-holders.ts";
+import type { Located } from "../message-changes/message-changes.ts";
+import { addressOf, catalogueWithFlows, groupsOf } from "./place-holders.ts";
 
 /** The message whose descendants are cancelled. */
 export interface FlowRoot {
@@ -25,7 +25,7 @@ export async function findRoot(
   calls: QueueCalls,
   call: QueueCall,
   id: Uint8Array,
-  found: { readonly message: InspectedMessage["view"]; readonly where: Holder } | undefined,
+  found: Located | undefined,
 ): Promise<FlowRoot> {
   if (found === undefined) return { addresses: await formerAddresses(calls, call, id) };
   const { job, originQueue: queueId, originSequence: sequence } = found.message;

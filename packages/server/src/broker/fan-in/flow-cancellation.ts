@@ -1,5 +1,5 @@
 /**
- * Cancels the descendants of a parent, which is the *root* of its flow. A *pass* reads the holders of the places in all
+ * Cancels a parent, the *root* of a flow, with all of its descendants. A *pass* reads the holders of the places in all
  * parents that the call knows, and follows those that are parents themselves.
  *
  * Every waiting parent is closed before any of its children is cancelled, so that no failed place releases it. A pass
@@ -8,7 +8,7 @@
  * any node can continue a cancellation without knowing anything about the earlier calls.
  */
 import { ByteWriter, type GroupId, must } from "@kqueuey/base";
-import { KQueueyError } from "@kqueuey/contract";
+import { KQueueyError, uuidText } from "@kqueuey/contract";
 import {
   COMMAND_OPERATIONS_MAX,
   encodeCancelMatching,
@@ -23,8 +23,15 @@ import { sleep } from "../../host/host-port.ts";
 import type { CallContext } from "../call-context.ts";
 import { unexpectedResult } from "../calls/command-outcomes.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
-import { findHolders, type GroupHolders, unavailableError } from "../fan-in/place-holders.ts";
-import { addressesOf, type FlowRoot } from "./flow-root.ts";
+import type { CancelledFlow, JobApi } from "../job-api.ts";
+import { MessageChanges } from "../message-changes/message-changes.ts";
+import { addressesOf, type FlowRoot, findRoot } from "./flow-root.ts";
+import {
+  catalogueWithFlows,
+  findHolders,
+  type GroupHolders,
+  unavailableError,
+} from "./place-holders.ts";
 
 /** Some parents, and the queues in which a pass has found the holders of their places. */
 interface Batch {
@@ -48,8 +55,32 @@ const TRANSIT_POLL_MS = 50;
 const FURTHER_READ_MS = 1_000;
 const CLEAN_PASSES = 2;
 
-/** One call's part of the cancellation of a flow. */
-export class FlowCancellation {
+/** Implements `Broker.cancelFlow`. The root goes last, so that its key is not freed while its flow still runs. */
+export async function cancelFlow(
+  calls: QueueCalls,
+  ...[context, queue, target, checkAccess]: Parameters<JobApi["cancelFlow"]>
+): Promise<CancelledFlow> {
+  // This refuses the call below feature level 11, whatever its target is.
+  await catalogueWithFlows(calls, context);
+  let descendants = 0;
+  const result = await new MessageChanges(calls).cancelRoot(
+    context,
+    queue,
+    { target, checkAccess },
+    async (call, id, found) => {
+      const flow = new FlowCancellation(calls, context, checkAccess);
+      const isComplete = await flow.run(await findRoot(calls, call, id, found));
+      descendants += flow.cancelled;
+      return isComplete ? undefined : { messageId: uuidText(id, 0) };
+    },
+  );
+  return typeof result === "string"
+    ? { outcome: result, descendants }
+    : { outcome: "unfinished", descendants, ...result };
+}
+
+/** One call's part of the cancellation of a flow's descendants. */
+class FlowCancellation {
   /** The number of descendants that the call has cancelled. */
   cancelled = 0;
   readonly #calls: QueueCalls;
@@ -73,6 +104,7 @@ export class FlowCancellation {
 
   /** Returns true once no descendant remains, and false if another call must continue. It leaves the root closed. */
   async run({ addresses, waitsIn }: FlowRoot): Promise<boolean> {
+    if (addresses.length === 0) return true;
     this.#follow(addresses, 0);
     // This pass changes nothing, so a caller that lacks a right leaves the flow as it is.
     const first = await this.#read();
@@ -120,9 +152,9 @@ export class FlowCancellation {
   }
 
   #follow(addresses: readonly ParentAddress[], depth: number): void {
-    const [first] = addresses;
-    if (first === undefined || this.#depths.has(keyOf(first))) return;
-    this.#depths.set(keyOf(first), depth);
+    const key = keyOf(must(addresses[0], "an address of a parent"));
+    if (this.#depths.has(key)) return;
+    this.#depths.set(key, depth);
     this.#parents.push(...addresses);
   }
 
