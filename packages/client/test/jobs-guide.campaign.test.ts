@@ -19,6 +19,13 @@ const EXPECTED: Readonly<Record<string, readonly Example[]>> = {
     ["token budgets", ["summarised a book", "summarised a note"]],
   ],
   "schedules.md": [["schedules", ["nightly report: sales"]]],
+  "fan-in.md": [
+    ["a parent", ["read page 1", "read page 2", "read page 3", "document 7 has 3 pages"]],
+    ["more work", ["chunk night", "chunk falls", "text night falls", "collection poems"]],
+    // This program only exports a function.
+    ["several stages", []],
+    ["a scheduled flow", ["invoice for acme", "invoice for zeta", "sent 2 invoices"]],
+  ],
   "jobs.md": [
     ["cancellation", ["rescheduled", "cancelled", "gone"]],
     ["priorities", ["password reset", "receipt", "newsletter"]],
