@@ -100,8 +100,8 @@ export interface QueueHandle<
    */
   children(parentId: string, options?: ChildrenOptions): AsyncGenerator<Child, void, undefined>;
   /**
-   * Redrives the dead letters among the unfinished descendants of a parent that waits in this queue. The call can be
-   * repeated. `timeoutMs` applies to each of its requests, which redrive about 2,000 letters.
+   * Redrives the dead letters among the unfinished descendants of a parent that waits in this queue. If the call is
+   * interrupted, it can be repeated.
    */
   redriveChildren(parentId: string, options?: CallOptions): Promise<RedrivenChildren>;
   /**

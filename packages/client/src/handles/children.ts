@@ -6,6 +6,7 @@ import { sumLeftMessages } from "../admin/left-messages.ts";
 import type { QueueCalls } from "../admin/queue-calls.ts";
 import type { Child, ChildrenOptions, RedrivenChildren } from "../api/child-types.ts";
 import type { CallOptions } from "../api/types.ts";
+import { limitOfRequests } from "../rpc/with-deadline.ts";
 import {
   CALL_RULES,
   checkMessageId,
@@ -57,11 +58,12 @@ export async function redriveChildren(
 ): Promise<RedrivenChildren> {
   const options = checkOptions("redriveChildren", given, CALL_RULES);
   const messageId = checkMessageId(id);
+  const nextOptions = limitOfRequests("redriveChildren", calls.timers, options);
   const pages = [];
   let cursor = "";
   do {
     const request = { messageId, cursor, ...calls.head() };
-    const page = await calls.execute("redriveChildren", request, options, OVERRIDES);
+    const page = await calls.execute("redriveChildren", request, nextOptions(), OVERRIDES);
     pages.push(page);
     cursor = page.cursor;
   } while (cursor !== "");

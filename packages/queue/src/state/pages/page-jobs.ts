@@ -57,7 +57,7 @@ export class PageJobs {
   #costs: Uint32Array | undefined = undefined;
   /** The attempts of the messages that have any. A stored record has none. */
   #attempts: Map<number, PackedAttempts> | undefined = undefined;
-  /** Bounds of the ranks of the page's places. They only widen while it has any, so they may differ between replicas. */
+  /** Bounds of the ranks of the places. They only widen while the page has any, so replicas may differ in them. */
   #lowestPlace = 0;
   #highestPlace = 0;
 

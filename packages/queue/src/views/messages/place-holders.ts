@@ -1,7 +1,7 @@
 /**
  * Finds the messages of a Raft group that hold places in parents, in any queue and in any state. One read takes a
  * bounded number of steps, and returns the position from which the next one continues. It examines only the pages
- * whose places overlap the requested ones, so that reading a large flow in parts takes about as long as reading it whole.
+ * whose places overlap the requested ones, so reading a large flow in parts takes about as long as reading it whole.
  */
 
 import { must } from "@kqueuey/base";
@@ -24,7 +24,7 @@ import { type MessageState, viewMessage } from "./peek-view.ts";
 /** The maximum number of parents in one read. */
 export const HOLDER_PARENTS_MAX = 5_000;
 
-/** The number of queues, pages and messages that one read visits, which takes a few milliseconds. */
+/** The number of pages and messages that one read visits, which takes a few milliseconds. */
 const STEPS_MAX = 100_000;
 /** The steps for each holder or queue in the result, which therefore has at most 2,500 of them. */
 const STEPS_PER_ROW = 40;
