@@ -28,6 +28,7 @@ import { addKeyReseal, addKeyRevoke, addKeyRotate } from "./commands/key/rotate.
 import { addKeySet } from "./commands/key/set.ts";
 import { addAck } from "./commands/message/ack.ts";
 import { addMessageCancel, addMessageReschedule } from "./commands/message/change.ts";
+import { addMessageChildren } from "./commands/message/children.ts";
 import { addMessageExplain } from "./commands/message/explain.ts";
 import { addExtend } from "./commands/message/extend.ts";
 import { addFind } from "./commands/message/find.ts";
@@ -153,6 +154,7 @@ function addMessage(program: Command, context: CliContext): void {
     addMessagePeek,
     addMessageShow,
     addMessageExplain,
+    addMessageChildren,
     addMessageCancel,
     addMessageReschedule,
     addMessageResult,

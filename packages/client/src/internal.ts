@@ -6,3 +6,4 @@ export { moveTasksOf } from "./admin/move-tasks.ts";
 export { getQueueHealth } from "./admin/queue-health.ts";
 export { clusterFetch } from "./connections/cluster-fetch.ts";
 export type { ClusterFetch } from "./connections/identity-check.ts";
+export { cancelCountingDescendants } from "./handles/message-changes.ts";

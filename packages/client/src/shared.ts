@@ -8,9 +8,15 @@ export {
   describeHistoryChange,
   type StoragePeriods,
 } from "./admin/attribute-losses.ts";
-export { describeChildCounts, describeFailedChildren } from "./admin/child-progress.ts";
+export {
+  describeChildCounts,
+  describeChildState,
+  describeFailedChildren,
+  describeMissingChildren,
+} from "./admin/child-progress.ts";
 export { type ClusterReader, readSubscriptions } from "./admin/cluster-reader.ts";
 export { groupByReason, type ReasonGroup } from "./admin/failure-reasons.ts";
+export { cancelWholeFlow } from "./admin/flow-cancellation.ts";
 export { describeLeftMessages } from "./admin/left-messages.ts";
 export {
   type Amount,
@@ -20,3 +26,8 @@ export {
   mayDropBacklog,
   type Removal,
 } from "./admin/removals.ts";
+export {
+  type ChildRemoval,
+  describeChildrenAmong,
+  describeRemovedChildren,
+} from "./admin/removed-children.ts";

@@ -11,14 +11,14 @@ export const EFFECT = { reads: 0, changes: 1, destroys: 2 } as const;
 export type Effect = (typeof EFFECT)[keyof typeof EFFECT];
 
 const READING_VERBS = wordsOf(`
-  backups completion doctor explain export find help history list lost nodes peek plan result schema show status top
-  verify version workers`);
+  backups children completion doctor explain export find help history list lost nodes peek plan result schema show
+  status top verify version workers`);
 const CHANGING_VERBS = wordsOf(`
   add apply backup certs create dev drain extend init invite pause publish put receive redrive relay release
   reschedule reseal resume run send serve set subscribe transfer use work`);
 /** The flags that delete something or skip a confirmation. */
 const DESTRUCTIVE_FLAG =
-  /^--(ack|cancel|empty|force|fresh|keep|kill-node|prune|revoke|yes|(delete|discard|remove)(-.+)?)$/;
+  /^--(ack|cancel|descendants|empty|force|fresh|keep|kill-node|prune|revoke|yes|(delete|discard|remove)(-.+)?)$/;
 
 /** Returns the effect of a command without flags. A group of commands only prints its help. */
 export function effectOf(command: Command): Effect {

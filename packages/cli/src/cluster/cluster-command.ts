@@ -36,8 +36,8 @@ const READING_VERBS: ReadonlySet<string> = new Set([
   ...["export", "backup", "doctor", "top", "workers"],
 ]);
 
-/** The commands whose arguments decide whether they call the selected cluster. They call `announceTarget` themselves. */
-const SELF_ANNOUNCING: ReadonlySet<string> = new Set(["move", "recover"]);
+/** The commands whose arguments decide whether they change the selected cluster. They call `announceTarget` themselves. */
+const SELF_ANNOUNCING: ReadonlySet<string> = new Set(["move", "recover", "children"]);
 
 /** Calls `announceTarget` for a command that is about to run, if it calls a cluster. */
 export function announceCommand(context: CliContext, command: Command): void {

@@ -5,6 +5,9 @@
 import type { ClusterClient, ClusterStatus, KQueueyError } from "@kqueuey/client";
 import { moveTasksOf } from "@kqueuey/client/internal";
 
+/** The methods that return no promise, and are therefore not observed. */
+const SYNCHRONOUS: ReadonlySet<string | symbol> = new Set(["children", "nextRequestId"]);
+
 /** Observes all the clients that it wraps. */
 export class ClientSpy {
   /** Every call in order, as `[method, ...arguments]`. Calls on a queue have its name as their first argument. */
@@ -74,6 +77,7 @@ export class ClientSpy {
   #observe(target: object, method: string | symbol, prefix: readonly string[]): unknown {
     const member: unknown = Reflect.get(target, method);
     if (typeof member !== "function") return member;
+    if (SYNCHRONOUS.has(method)) return member.bind(target);
     return async (...args: unknown[]): Promise<unknown> => {
       const recorded = [...prefix, ...args.flatMap(withoutSignal)];
       this.calls.push([String(method), ...recorded]);

@@ -9,6 +9,11 @@ import { adminOf } from "./move-tasks.ts";
 /** Returns a reader whose calls all have these options. */
 export function adminReader(admin: Admin, options: CallOptions): ClusterReader {
   return {
+    countChildren: (request) =>
+      admin.exchange("countChildren", request, options, {
+        queue: request.queue || request.selection?.store || "",
+        newFeature: "calls on the children of a parent",
+      }),
     describeQueue: (request) => admin.exchange("describeQueue", request, options),
     describeDeadLetters: (request) =>
       admin.exchange("describeDeadLetters", request, options, {

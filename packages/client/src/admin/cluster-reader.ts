@@ -12,6 +12,7 @@ import {
 } from "@kqueuey/contract";
 
 type ReadMethod =
+  | "countChildren"
   | "describeQueue"
   | "describeDeadLetters"
   | "listQueues"

@@ -1,13 +1,14 @@
 /** Cancels, reschedules and redrives single messages. */
 
+import { isRecord, RELAXED_LIMITS, type RpcRequest, toDelayFields } from "@kqueuey/contract";
 import {
-  isRecord,
-  RELAXED_LIMITS,
-  type RpcRequest,
-  type RpcResponse,
-  toDelayFields,
-} from "@kqueuey/contract";
+  type CancelledFlow,
+  cancelWholeFlow,
+  type FlowTarget,
+} from "../admin/flow-cancellation.ts";
+import { adminOf } from "../admin/move-tasks.ts";
 import type { QueueCalls } from "../admin/queue-calls.ts";
+import type { ClusterClient } from "../api/client-types.ts";
 import type {
   CancelOptions,
   CancelOutcome,
@@ -67,18 +68,33 @@ export async function cancelMessage(
 }
 
 /** A large flow needs several requests. Each has the client's time limit, unless the caller limits the whole call. */
-async function cancelFlow(
+function cancelFlow(
   calls: QueueCalls,
   first: Pick<RpcRequest<"cancelFlow">, "running" | "target">,
   options: CallOptions,
-): Promise<RpcResponse<"cancelFlow">> {
+): Promise<CancelledFlow> {
   const remaining = limitOfRequests("cancel", calls.timers, options);
-  for (let { target } = first; ; ) {
-    const request = { ...first, target, ...calls.head() };
-    const response = await calls.execute("cancelFlow", request, remaining(), FLOW_OVERRIDES);
-    if (response.outcome !== "unfinished") return response;
-    target = { case: "messageId", value: response.messageId };
-  }
+  return cancelWholeFlow(first.target, (target) =>
+    calls.execute("cancelFlow", { ...first, target, ...calls.head() }, remaining(), FLOW_OVERRIDES),
+  );
+}
+
+/** Like `cancel` with `descendants`, but it also counts them, which the command line reports. */
+export async function cancelCountingDescendants(
+  client: ClusterClient,
+  { queue, target }: { readonly queue: string; readonly target: string | KeyTarget },
+  { running = false, ...options }: Omit<CancelOptions, "descendants">,
+): Promise<{ readonly outcome: CancelOutcome; readonly descendants: number }> {
+  const admin = adminOf(client);
+  const first: FlowTarget =
+    typeof target === "string"
+      ? { case: "messageId", value: target }
+      : { case: "deduplicationId", value: target.key };
+  const { outcome, descendants } = await cancelWholeFlow(first, (next) => {
+    const request = { queue, target: next, running, requestId: admin.nextRequestId() };
+    return admin.exchange("cancelFlow", request, options, { queue, ...FLOW_OVERRIDES });
+  });
+  return { outcome: knownOutcome(outcome, ["cancelled", ...UNCHANGED]), descendants };
 }
 
 /** Implements `QueueHandle.reschedule`. */

@@ -2,22 +2,24 @@
  * `kqueuey dlq delete` and `kqueuey dlq purge`: delete some or all dead letters of a queue. Both pass a selection to the
  * cluster, which deletes no message outside it.
  */
-import type { ClusterClient } from "@kqueuey/client";
+import type { ClusterClient, Explanation } from "@kqueuey/client";
 import { deadLetterCallsOf } from "@kqueuey/client/internal";
-import { describeLeftMessages } from "@kqueuey/client/shared";
+import { describeChildrenAmong, describeLeftMessages } from "@kqueuey/client/shared";
 import type { Command } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
-import {
-  addClusterOptions,
-  type ClusterOptions,
-  print,
-  withClient,
-} from "../../cluster/cluster-command.ts";
+import { addClusterOptions, print, withClient } from "../../cluster/cluster-command.ts";
+import { tryRead } from "../../cluster/unchanged.ts";
 import type { CliContext } from "../../environment.ts";
 import { CommandExit, EXIT_CODE } from "../../errors/exit-code.ts";
 import { formatDeadLetters } from "../../render/dead-letters.ts";
 import { formatMessages } from "../../render/table.ts";
-import { addYesOption, type ConfirmOptions, confirmOnCluster } from "../queue/confirm.ts";
+import {
+  addYesOption,
+  type ConfirmOptions,
+  confirmIfWarned,
+  confirmOnCluster,
+  warnOfChildren,
+} from "../queue/confirm.ts";
 import { changeEach } from "./outcomes.ts";
 import {
   describeElsewhere,
@@ -42,11 +44,11 @@ export function addDlqDelete(parent: Command, context: CliContext): void {
   const command = addTarget(parent.command("delete"))
     .summary("delete dead letters by id")
     .description(
-      `Deletes the given dead letters. Exits with ${EXIT_CODE.refused} unless all of them were deleted.`,
+      `Deletes the given dead letters, and asks first if one is the child of a parent. Exits with ${EXIT_CODE.refused} unless all of them were deleted.`,
     )
     .argument("[ids...]", IDS_HELP);
-  addClusterOptions(command, [`kqueuey dlq delete orders ${EXAMPLE_ID}`]).action(
-    async (queue: string | undefined, words: string[], options: ClusterOptions & TargetOptions) => {
+  addClusterOptions(addYesOption(command), [`kqueuey dlq delete orders ${EXAMPLE_ID}`]).action(
+    async (queue: string | undefined, words: string[], options: ConfirmOptions & TargetOptions) => {
       const { signal } = context;
       const { target, ids: given } = parseTarget(options, queue, ...words);
       if (given.length === 0)
@@ -54,12 +56,32 @@ export function addDlqDelete(parent: Command, context: CliContext): void {
       await withClient(context, options, async (client) => {
         const { selection } = await select(client, target, { signal });
         const ids = await expandDeadLetterIds(client, selection, given, signal);
+        await confirmIfWarned(context, options, `delete ${formatDeadLetters(ids.length)}`, () =>
+          warnOfChildrenAmong(context, client, selection.store, ids),
+        );
         await changeEach(context, options, { queue: queueOf(target), ids }, (id) =>
           deadLetterCallsOf(client).deleteOne(selection, id, { signal }),
         );
       });
     },
   );
+}
+
+async function warnOfChildrenAmong(
+  context: CliContext,
+  client: ClusterClient,
+  store: string,
+  ids: readonly string[],
+): Promise<readonly string[]> {
+  const letters: Explanation[] = [];
+  for (const id of new Set(ids)) {
+    const letter = await tryRead(context, (call) => client.explainMessage(store, id, call));
+    // The other reads would fail too, and each of them would delay the deletion.
+    if (letter === undefined) break;
+    letters.push(letter);
+  }
+  const warning = describeChildrenAmong(letters);
+  return warning === undefined ? [] : [warning];
 }
 
 /** Registers `kqueuey dlq purge`. */
@@ -88,7 +110,12 @@ async function purge(
   const { signal } = context;
   const selected = await select(client, target, { signal, isForPurge: true });
   const { selection, otherMessages } = selected;
-  await confirmOnCluster(context, options, () => `delete ${describeSelected(selected)}`);
+  await confirmOnCluster(
+    context,
+    options,
+    () => `delete ${describeSelected(selected)}`,
+    () => warnOfChildren(context, client, { kind: "purgeDeadLetters", selection }),
+  );
   const { deleted, left } = await client.purgeDeadLetters(selection, { signal });
   const { store, source } = selection;
   const others =

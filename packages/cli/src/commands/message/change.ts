@@ -7,6 +7,8 @@ import type {
   MessageTarget,
   RescheduleOutcome,
 } from "@kqueuey/client";
+import { cancelCountingDescendants } from "@kqueuey/client/internal";
+import { formatAmount } from "@kqueuey/client/shared";
 import { RELAXED_LIMITS } from "@kqueuey/contract";
 import { type Command, Option } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
@@ -17,6 +19,7 @@ import {
   print,
   withClient,
 } from "../../cluster/cluster-command.ts";
+import { tryRead } from "../../cluster/unchanged.ts";
 import type { CliContext } from "../../environment.ts";
 import { CommandExit, EXIT_CODE } from "../../errors/exit-code.ts";
 import { expandId } from "./short-ids.ts";
@@ -24,6 +27,7 @@ import { expandId } from "./short-ids.ts";
 interface Options extends ClusterOptions {
   readonly slot?: string;
   readonly running?: boolean;
+  readonly descendants?: boolean;
   readonly key?: string;
   readonly delay?: number;
   readonly at?: Date;
@@ -44,7 +48,8 @@ export function addMessageCancel(parent: Command, context: CliContext): void {
     .command("cancel")
     .summary("remove a message before it is delivered")
     .description(
-      `Removes an available or delayed message. With --running, it also stops a running job. ${EXITS}`,
+      "Removes an available or delayed message. With --running, it also stops a running job. " +
+        `The children of a parent keep running, unless you add --descendants. ${EXITS}`,
     )
     .argument("<queue>", "queue name")
     .argument("[id]", ID)
@@ -54,18 +59,38 @@ export function addMessageCancel(parent: Command, context: CliContext): void {
     "--running",
     "also cancel a message in flight: abort its handler, and never retry it",
   );
+  command.addOption(
+    new Option(
+      "--descendants",
+      "also cancel a parent's children and theirs, including running ones and dead letters",
+    ).conflicts("slot"),
+  );
   addClusterOptions(command, [
     `kqueuey message cancel orders ${EXAMPLE_ID}`,
+    "kqueuey message cancel documents --key doc-7 --descendants",
     "kqueuey message cancel reminders --slot user-7",
   ]).action(async (queue: string, id: string | undefined, options: Options) => {
     const given = targetOf(id, options);
     const { signal } = context;
     await withClient(context, options, async (client) => {
       const target = await expandTarget(client, queue, given, signal);
-      const outcome = await client
-        .queue(queue)
-        .cancel(target, { running: options.running, signal });
-      report(context, options, { queue, target, outcome });
+      const { running, descendants, json } = options;
+      if (descendants && (typeof target === "string" || "key" in target)) {
+        const flow = await cancelCountingDescendants(
+          client,
+          { queue, target },
+          { running, signal },
+        );
+        return report(context, options, { queue, target, ...flow });
+      }
+      const parentId = json
+        ? undefined
+        : await findUnfinishedParent(context, client, queue, target);
+      const outcome = await client.queue(queue).cancel(target, { running, signal });
+      const note =
+        parentId &&
+        `its children keep running; to cancel them too: kqueuey message cancel ${queue} ${parentId} --descendants\n`;
+      report(context, options, { queue, target, outcome, note });
     });
   });
 }
@@ -123,6 +148,31 @@ async function expandTarget(
   return typeof target === "string" ? await expandId(client, queue, target, signal) : target;
 }
 
+/** Returns the id of the target if it is an unfinished parent. A failure of this read does not prevent the change. */
+function findUnfinishedParent(
+  context: CliContext,
+  client: ClusterClient,
+  queue: string,
+  target: MessageTarget | KeyTarget,
+): Promise<string | undefined> {
+  return tryRead(context, async (call) => {
+    if (typeof target === "string") {
+      const { status, children } = await client.queue(queue).result(target, call);
+      const isUnfinished = children !== undefined && children.done < children.total;
+      return status === "waiting" && isUnfinished ? target : undefined;
+    }
+    // A parent never has a slot.
+    if ("slot" in target) return undefined;
+    const { matches } = await client.findMessages(target.key, {
+      by: "key",
+      queues: [queue],
+      ...call,
+    });
+    return matches.find(({ message }) => message.job?.childrenUnchangedMs !== undefined)?.message
+      .id;
+  });
+}
+
 function dueTimeOf({ delay, at }: Options): DueTime {
   if (at !== undefined) return { at };
   if (delay !== undefined) return { delayMs: delay };
@@ -136,15 +186,25 @@ function report(
     readonly queue: string;
     readonly target: MessageTarget | KeyTarget;
     readonly outcome: Outcome;
+    /** The number of cancelled descendants, if they were to be cancelled. */
+    readonly descendants?: number;
+    /** The lines that follow the report of a change. */
+    readonly note?: string | undefined;
   },
 ): void {
-  const { queue, target, outcome } = change;
+  const { queue, target, outcome, descendants, note = "" } = change;
   const isById = typeof target === "string";
   const subject = isById ? `message ${target}` : describeTarget(target);
-  const why = whyUnchanged(queue, target, outcome);
+  const others = descendants ? formatAmount(descendants, "descendant") : "";
+  // The descendants of a parent outlive its plain cancellation.
+  const isOrphaned = outcome === "gone" && others !== "";
+  const why = isOrphaned ? undefined : whyUnchanged(queue, target, outcome);
+  const done = isOrphaned
+    ? `cancelled ${others} of ${subject}, which had already left the queue`
+    : `${outcome} ${subject}${others && ` and ${others}`}`;
   print(context, options, {
-    json: { queue, ...(isById ? { messageId: target } : target), outcome },
-    text: why === undefined ? `${outcome} ${subject}\n` : `nothing changed: ${subject} ${why}\n`,
+    json: { queue, ...(isById ? { messageId: target } : target), outcome, descendants },
+    text: why === undefined ? `${done}\n${note}` : `nothing changed: ${subject} ${why}\n`,
   });
   if (why !== undefined) throw new CommandExit(EXIT_CODE.refused);
 }

@@ -2,8 +2,11 @@
 import type { ClusterClient } from "@kqueuey/client";
 import { readerOf } from "@kqueuey/client/internal";
 import {
+  type ChildRemoval,
+  type ClusterReader,
   describeAttributeLosses,
   describeRemoval,
+  describeRemovedChildren,
   type Removal,
   type StoragePeriods,
 } from "@kqueuey/client/shared";
@@ -36,7 +39,10 @@ export async function confirmRemoval(
 ): Promise<void> {
   if (!isPrompted(context, options)) return;
   const effects = await describeRemoval(readerOf(client, context.signal), removal);
-  await ask(context, options, actionOf(removal), [effects]);
+  await ask(context, options, actionOf(removal), [
+    effects,
+    ...(await warnOfChildren(context, client, removal)),
+  ]);
 }
 
 /** Asks an interactive user if a shorter retention or history deletes data in any of the queues. */
@@ -46,24 +52,48 @@ export async function confirmAttributeLosses(
   options: ConfirmOptions,
   { queues, ...periods }: StoragePeriods & { readonly queues: readonly string[] },
 ): Promise<void> {
-  if (!isPrompted(context, options)) return;
-  const effects: string[] = [];
-  const reader = readerOf(client, context.signal);
-  for (const queue of queues)
-    effects.push(...(await describeAttributeLosses(reader, queue, periods)));
-  if (effects.length > 0) await ask(context, options, "change the attributes", effects);
+  await confirmIfWarned(context, options, "change the attributes", async () => {
+    const effects: string[] = [];
+    const reader = readerOf(client, context.signal);
+    for (const queue of queues)
+      effects.push(...(await describeAttributeLosses(reader, queue, periods)));
+    return effects;
+  });
 }
 
 /**
- * Prompts an interactive user, and exits with code 130 unless the user answers yes. `describe` is called only if the
- * user is asked.
+ * Prompts an interactive user, and exits with code 130 unless the user answers yes. `describe` and `warn` are called
+ * only if the user is asked.
  */
 export async function confirmOnCluster(
   context: CliContext,
   options: ConfirmOptions,
   describe: () => Promise<string> | string,
+  warn: () => Promise<readonly string[]> = async () => [],
 ): Promise<void> {
-  if (isPrompted(context, options)) await ask(context, options, await describe(), []);
+  if (isPrompted(context, options)) await ask(context, options, await describe(), await warn());
+}
+
+/** Asks an interactive user only if `warn` returns a warning. */
+export async function confirmIfWarned(
+  context: CliContext,
+  options: ConfirmOptions,
+  action: string,
+  warn: () => Promise<readonly string[]>,
+): Promise<void> {
+  const warnings = isPrompted(context, options) ? await warn() : [];
+  if (warnings.length > 0) await ask(context, options, action, warnings);
+}
+
+/** Returns the warning for a removal that deletes children, or else nothing. */
+export async function warnOfChildren(
+  context: CliContext,
+  client: ClusterClient,
+  removal: ChildRemoval,
+): Promise<readonly string[]> {
+  const readerFor = (signal: AbortSignal): ClusterReader => readerOf(client, signal);
+  const warning = await describeRemovedChildren(readerFor, removal, context.signal);
+  return warning === undefined ? [] : [warning];
 }
 
 function actionOf(removal: Removal): string {
