@@ -1,4 +1,5 @@
 /** Tests which parent a peek and an explanation name for a message that holds a place. */
+import { KQueueyError } from "@kqueuey/contract";
 import { expect, test } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
 import { context, message } from "../../../test/partition-bench.ts";
@@ -51,4 +52,24 @@ test("the queue of a parent is named only if the caller may inspect it, and only
   bench.cluster.advance(5_000);
   await bench.create("parents");
   expect(await parentsSeenBy(() => true)).toEqual(Array(2).fill([undefined, id]));
+});
+
+test("a parent whose cancellation has failed halfway is shown as closed", async () => {
+  const { bench, id, placeAt } = await start();
+  await bench.sendOne("q", "child", { job: placeAt(0) });
+  expect((await bench.explain("parents", id)).job?.isClosed).toBeUndefined();
+  // The right on the children's queue is lost after the first pass, which changes nothing.
+  let checks = 0;
+  const checkAccess = (queue: string): void => {
+    if (queue === "q" && ++checks > 1) throw new KQueueyError("ACCESS_DENIED", "no right");
+  };
+  await bench.sendOne("q", "nested", { deduplicationId: "k", job: { children: 1, ...placeAt(1) } });
+  await expect(
+    bench.run((broker) => broker.cancelFlow(context(), "parents", { messageId: id }, checkAccess)),
+  ).rejects.toThrow("no right");
+  expect(await bench.peek("parents")).toMatchObject([{ job: { isClosed: true } }]);
+  expect(await bench.explain("parents", id)).toMatchObject({
+    reason: "children",
+    text: expect.stringMatching(/^being cancelled with its descendants/),
+  });
 });
