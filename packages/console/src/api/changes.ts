@@ -7,7 +7,7 @@ import { createStore, type Store } from "../store.ts";
 import { mayHaveTakenEffect, UnknownOutcomeError } from "./problem.ts";
 
 /** The names of the methods that only read. Any other method counts as a change, which is the safe assumption. */
-const READING_METHOD = /^(Describe|Explain|Find|Get|List|Peek|Status)/;
+const READING_METHOD = /^(Count|Describe|Explain|Find|Get|List|Peek|Status)/;
 
 /** Increases after every attempt to change something. A series of changes counts once, when it ends. */
 export const changeCount: Store<number> = createStore(0);

@@ -22,6 +22,8 @@ export interface Live<T> {
 export const REFRESH_MS = 2_000;
 /** A node sends an update at least every ten seconds, so a longer silence means that the node is unreachable. */
 const STREAM_TIMEOUT_MS = 15_000;
+/** The longest delay that a browser's timer supports, which is almost 25 days. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
 
 type Emit<T> = (value: T) => void;
 
@@ -54,6 +56,11 @@ export function usePolling<T>(
     [load],
   );
   return useRefreshing(follow, { everyMs, isStream: false, hasFigures });
+}
+
+/** Like `usePolling`, for a costly call: it repeats only on `refresh`, after a temporary error or in a reopened tab. */
+export function useLoading<T>(load: (signal: AbortSignal) => Promise<T>): Live<T> {
+  return usePolling(load, TIMER_MS_MAX, { hasFigures: false });
 }
 
 /** Subscribes to the server stream that `watch` opens and maps each response with `read`. Both must be memoised. */

@@ -2,12 +2,13 @@
 import { ConnectError } from "@connectrpc/connect";
 import type { ClusterReader } from "@kqueuey/client/shared";
 import { ErrorDetailSchema } from "@kqueuey/contract";
-import { inspectApi, queueApi, topicApi } from "./clients.ts";
+import { inspectApi, jobApi, queueApi, topicApi } from "./clients.ts";
 
 /** Returns a reader whose calls end when `signal` is aborted. */
 export function readerOf(signal?: AbortSignal): ClusterReader {
   const options = signal === undefined ? {} : { signal };
   return {
+    countChildren: (request) => jobApi.countChildren(request, options),
     describeQueue: (request) => queueApi.describeQueue(request, options),
     describeDeadLetters: (request) => inspectApi.describeDeadLetters(request, options),
     listQueues: (request) => queueApi.listQueues(request, options),

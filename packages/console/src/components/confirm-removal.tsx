@@ -3,6 +3,7 @@ import { describeRemoval, type Removal } from "@kqueuey/client/shared";
 import { type ReactNode, useCallback, useState } from "react";
 import { REFRESH_MS, usePolling } from "../api/live.ts";
 import { readerOf } from "../api/reader.ts";
+import { useChildWarning } from "../messages/child-warning.ts";
 import { Confirm } from "./confirm.tsx";
 import { ConfirmByName } from "./confirm-by-name.tsx";
 
@@ -32,8 +33,10 @@ export function ConfirmRemoval(props: ConfirmRemovalProps): ReactNode {
   const { value, problem } = usePolling(load, REFRESH_MS, { hasFigures: false });
   const effects =
     problem === undefined ? value : `What this deletes could not be counted. ${problem.message}`;
-  const text = `${effects ?? "Counting …"} ${note}`;
-  const dialog = { isOpen: true, isReady: effects !== undefined, title, text, action, onClose };
+  const warning = useChildWarning(removal);
+  const text = [effects ?? "Counting …", warning, note].filter(Boolean).join(" ");
+  const isReady = effects !== undefined && warning !== undefined;
+  const dialog = { isOpen: true, isReady, title, text, action, onClose };
   if (name !== undefined) return <ConfirmByName {...dialog} name={name} onConfirm={onConfirm} />;
   return <Confirm {...dialog} onConfirm={() => onConfirm().then(() => undefined)} />;
 }

@@ -42,7 +42,13 @@ export function queueNotices(findings: readonly QueueFinding[]): readonly Findin
         title: escapeDisplayControls(cause === "" ? what : `${subject}: ${cause}`),
         ...(facts !== "" && { facts: escapeDisplayControls(facts) }),
         advice: escapeDisplayControls(`Next: ${next}`),
-        route: { page: "queue", queue, tab: TABS.get(kind) ?? "now" },
+        route: {
+          page: "queue",
+          queue,
+          tab: TABS.get(kind) ?? "now",
+          // A waiting parent counts as delayed.
+          ...(kind === "stalled_parents" && { filters: { state: "delayed" } }),
+        },
       },
     ];
   });

@@ -85,7 +85,7 @@ export interface BulkChange {
   readonly messages: readonly ListedMessage[];
 }
 
-type ListedMessage = Pick<PeekedMessage, "messageId" | "sequence" | "deadLetterSource">;
+type ListedMessage = Pick<PeekedMessage, "messageId" | "sequence" | "deadLetterSource" | "job">;
 
 /** The toast that reports a finished change. */
 export interface BulkReport {

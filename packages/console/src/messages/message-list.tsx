@@ -94,6 +94,11 @@ function Entry({ queue, source, message, nowMs, controlsOf }: EntryProps): React
           </div>
         )}
       </details>
+      {waitsForChildren(message.job) && (
+        <Link className="messages__link" to={{ page: "message", queue, id: message.messageId }}>
+          View children
+        </Link>
+      )}
       {controls?.after}
     </li>
   );
@@ -175,6 +180,7 @@ export function stateClassOf(message: PeekedMessage): string {
 export function stateOf(message: PeekedMessage): string {
   const { state, finished, heldBy, job } = message;
   if (finished !== undefined) return outcomeOf(finished);
+  if (job?.isClosed) return "being cancelled";
   if (waitsForChildren(job)) return "waiting for children";
   if (heldBy?.isCancelled) return "cancelled, stopping";
   const restriction = restrictionOf(message);
@@ -227,10 +233,10 @@ export function MessageFacts({ message }: { readonly message: PeekedMessage }): 
   );
 }
 
-function jobDetailsOf(job: JobDetails | undefined): [string, string][] {
+function jobDetailsOf(job: JobDetails | undefined): [string, ReactNode][] {
   if (job === undefined) return [];
   const { priority, slot, expiresInMs, progress, keepsResult } = job;
-  const facts: [string, string][] = [["Priority", priority]];
+  const facts: [string, ReactNode][] = [["Priority", priority]];
   if (job.cost !== undefined) facts.push(["Cost", count(job.cost)]);
   if (slot !== undefined) facts.push(["Slot", slot]);
   if (expiresInMs !== undefined) facts.push(["Expires", `in ${duration(Number(expiresInMs))}`]);
@@ -238,8 +244,22 @@ function jobDetailsOf(job: JobDetails | undefined): [string, string][] {
   if (job.children !== undefined) facts.push(["Children", describeChildCounts(job.children)]);
   const failed = job.children && describeFailedChildren(job.children);
   if (failed !== undefined) facts.push(["Failed children", failed]);
-  if (job.hasParent) facts.push(["Parent", job.parentId ?? "This message is a child."]);
+  if (job.hasParent) facts.push(["Parent", parentOf(job)]);
   if (job.childIndex !== undefined) facts.push(["Child index", String(job.childIndex)]);
   if (keepsResult) facts.push(["Result", "kept after the message ends"]);
   return facts;
+}
+
+function parentOf({ parentQueue: queue, parentId: id }: JobDetails): ReactNode {
+  if (id === undefined) return "This message is a child.";
+  if (queue === undefined)
+    return `${id}, in a queue that has been deleted or that your access key may not inspect`;
+  return (
+    <>
+      <Link to={{ page: "message", queue, id }}>
+        <code>{id}</code>
+      </Link>{" "}
+      in {queue}
+    </>
+  );
 }

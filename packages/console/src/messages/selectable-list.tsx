@@ -1,4 +1,5 @@
 /** A list of messages with the controls to select them, and to change them singly or in bulk. */
+import { describeChildrenAmong } from "@kqueuey/client/shared";
 import type { PeekedMessage } from "@kqueuey/contract";
 import { type ReactNode, type RefObject, useRef, useState } from "react";
 import { Confirm } from "../components/confirm.tsx";
@@ -85,12 +86,24 @@ export function SelectableList({
         isOpen={isConfirming}
         onClose={() => setConfirming(false)}
         title={`${verb} ${plural(pending.messages.length, noun)}`}
-        text={warning}
+        text={[warning, ...flowWarningsOf(pending)].join(" ")}
         action={`${verb} ${plural(pending.messages.length, noun)}`}
         onConfirm={async () => void start(pending)}
       />
     </div>
   );
+}
+
+/** Says what becomes of the parents and the children of the messages that a change removes. */
+function flowWarningsOf({ action, messages }: BulkChange): readonly string[] {
+  if (action !== "cancel" && action !== "delete") return [];
+  const warnings = [
+    describeChildrenAmong(messages),
+    messages.some(({ job }) => waitsForChildren(job))
+      ? "The children of a cancelled parent keep running. To cancel them too, use the parent's page."
+      : undefined,
+  ];
+  return warnings.filter((warning) => warning !== undefined);
 }
 
 /** Shows how far a change of several messages has come, and offers to stop it. */

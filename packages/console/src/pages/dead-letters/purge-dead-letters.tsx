@@ -1,7 +1,9 @@
 /** The button and the confirmation that purge the dead letters of the list. */
-import { type ReactNode, useState } from "react";
+import { describeChildrenAmong } from "@kqueuey/client/shared";
+import { type ReactNode, useMemo, useState } from "react";
 import { ConfirmByName } from "../../components/confirm-by-name.tsx";
 import type { BulkControls } from "../../messages/bulk-change.ts";
+import { useChildWarning } from "../../messages/child-warning.ts";
 import { plural } from "../../text/format.ts";
 import { describeSources, type LetterScope } from "./letter-scope.ts";
 
@@ -29,6 +31,13 @@ export function PurgeDeadLetters(props: PurgeDeadLettersProps): ReactNode {
     if (listed === undefined || isWhole) bulk.purge(counted);
     else bulk.start({ action: "delete", queue: selection.store, selection, messages: listed });
   };
+  const isCounted = isOpen && listed === undefined;
+  const removal = useMemo(
+    () => (isCounted ? ({ kind: "purgeDeadLetters", selection } as const) : undefined),
+    [isCounted, selection],
+  );
+  const countedWarning = useChildWarning(removal);
+  const warning = listed === undefined ? countedWarning : describeChildrenAmong(listed);
   const isOwn = selection.source === queue;
   const origin = isWhole && !isOwn ? `They come from ${describeSources(sources)}. ` : "";
   return (
@@ -41,8 +50,9 @@ export function PurgeDeadLetters(props: PurgeDeadLettersProps): ReactNode {
         onClose={() => setOpen(false)}
         name={queue}
         title={`Purge ${plural(count, "dead letter")} ${isOwn ? "of" : "stored in"} ${queue}`}
-        text={`${origin}${text} All other messages are kept. Keep this tab open until the purge ends.`}
+        text={`${origin}${text} ${warning ? `${warning} ` : ""}All other messages are kept. Keep this tab open until the purge ends.`}
         action="Purge dead letters"
+        isReady={countedWarning !== undefined}
         onConfirm={purge}
       />
     </>

@@ -1,6 +1,7 @@
 /** The buttons of the message page, which cancel, reschedule or redrive the message. */
 
 import { Toast } from "@base-ui/react/toast";
+import { cancelWholeFlow, describeChildrenAmong } from "@kqueuey/client/shared";
 import { RELAXED_LIMITS, toDelayFields } from "@kqueuey/contract";
 import { type ReactNode, useState } from "react";
 import { jobApi } from "../../api/clients.ts";
@@ -13,6 +14,7 @@ import { Link } from "../../components/link.tsx";
 import { INCOMPLETE_WARNING } from "../../messages/bulk-change.ts";
 import { whyUnchanged } from "../../messages/outcomes.ts";
 import { goTo } from "../../routes.ts";
+import { plural } from "../../text/format.ts";
 import type { MessageChoices } from "./message-choices.ts";
 
 interface ActionProps {
@@ -23,11 +25,11 @@ interface ActionProps {
 
 /** Offers redrive and delete for a dead letter, and reschedule and cancel for any other message. */
 export function MessageActions(props: ActionProps): ReactNode {
-  const { queue, isDeadLetter, source, disabledReason } = props.choices;
+  const { queue, isDeadLetter, isClosed, source, disabledReason } = props.choices;
   return (
     <div className="message-actions">
       <div className="buttons">
-        {!isDeadLetter && <Reschedule {...props} />}
+        {!isDeadLetter && !isClosed && <Reschedule {...props} />}
         {source !== undefined && <Redrive {...props} source={source} />}
         <Cancel {...props} />
       </div>
@@ -136,8 +138,18 @@ function Cancel({ id, choices, onChange }: ActionProps): ReactNode {
   const [isOpen, setOpen] = useState(false);
   const running = choices.isRunning === true;
   const [verb, done] = choices.isDeadLetter ? ["Delete", "deleted"] : ["Cancel", "cancelled"];
-  const cancel = async (): Promise<string | undefined> => {
+  const cancel = async (form: FormData): Promise<string | undefined> => {
     const target = { case: "messageId", value: id } as const;
+    if (form.has("descendants")) {
+      const { outcome, descendants } = await cancelWholeFlow(target, (next) =>
+        jobApi.cancelFlow({ queue: choices.queue, target: next }),
+      ).finally(onChange);
+      const description = `It had ${plural(descendants, "unfinished descendant")}.`;
+      // Someone else may have cancelled the parent alone in the meantime.
+      const reason = outcome === "gone" && descendants > 0 ? undefined : whyUnchanged(outcome);
+      if (reason === undefined) toasts.add({ title: "Flow cancelled", description });
+      return reason;
+    }
     const { outcome } = await jobApi.cancelMessage({ queue: choices.queue, target, running });
     onChange();
     const reason = whyUnchanged(outcome);
@@ -159,14 +171,31 @@ function Cancel({ id, choices, onChange }: ActionProps): ReactNode {
         isOpen={isOpen}
         onClose={() => setOpen(false)}
         title={`${verb} the message`}
-        text={
-          running
-            ? "The worker is asked to stop, and the message is not delivered again."
-            : "The message is removed and cannot be restored."
-        }
+        text={describeCancellation(choices)}
         action={`${verb} message`}
         onConfirm={cancel}
-      />
+      >
+        {choices.waitsForChildren && (
+          <Check
+            name="descendants"
+            label="Also cancel its descendants"
+            hint="Removes its children and theirs, in every queue and stage. That includes running jobs and dead letters."
+            isChecked={choices.isClosed === true}
+          />
+        )}
+      </Confirm>
     </>
   );
+}
+
+function describeCancellation({ isRunning, waitsForChildren, hasParent }: MessageChoices): string {
+  return [
+    isRunning
+      ? "The worker is asked to stop, and the message is not delivered again."
+      : "The message is removed and cannot be restored.",
+    waitsForChildren && "Its children keep running, unless you cancel them too.",
+    hasParent && describeChildrenAmong([{ job: { hasParent } }]),
+  ]
+    .filter(Boolean)
+    .join(" ");
 }

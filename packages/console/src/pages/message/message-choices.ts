@@ -14,6 +14,10 @@ export interface MessageChoices {
   readonly isRunning?: true;
   /** Rescheduling a parent that waits for its children needs the user's acceptance. */
   readonly waitsForChildren?: true;
+  /** Set for a parent whose flow is being cancelled. It cannot be rescheduled. */
+  readonly isClosed?: true;
+  /** Removing a child affects its parent. */
+  readonly hasParent?: true;
 }
 
 /** Returns the choices for a message that was looked up in `queue`, or undefined if the message is gone. */
@@ -30,6 +34,8 @@ export function choicesOf(
     ...((isOwnLetter || message?.isDeadLetter) && { isDeadLetter: true }),
     ...(state === "in_flight" && { isRunning: true }),
     ...(explained.reason === "children" && { waitsForChildren: true }),
+    ...(explained.job?.isClosed && { isClosed: true }),
+    ...(explained.job?.hasParent && { hasParent: true }),
     queue: explained.deadLetterQueue ?? queue,
     source: message?.deadLetterSource ?? (isOwnLetter ? queue : undefined),
     disabledReason: isHeld ? whyUnchanged(state) : undefined,

@@ -8,6 +8,7 @@ import { Loading } from "../../components/notice.tsx";
 import { MessageFacts } from "../../messages/message-list.tsx";
 import { WholeBody } from "../../messages/whole-body.tsx";
 import { Page } from "../page.tsx";
+import { Children } from "./children.tsx";
 import { findMessage } from "./find-message.ts";
 import { MessageActions } from "./message-actions.tsx";
 import { choicesOf } from "./message-choices.ts";
@@ -24,22 +25,7 @@ export function Message({ queue, id }: MessageProps): ReactNode {
   const load = useCallback((signal: AbortSignal) => findMessage(queue, id, signal), [queue, id]);
   const { value, problem, refresh } = usePolling(load);
   const mayChange = useMayChange();
-  const owner = ownerOfManagedQueue(queue);
-  const above = (
-    <>
-      <Link to={{ page: "queues" }}>Queues</Link>
-      <span aria-hidden="true"> / </span>
-      <Link
-        to={{
-          page: "queue",
-          queue: owner ?? queue,
-          tab: owner === undefined ? "messages" : "dead-letters",
-        }}
-      >
-        {owner ?? queue}
-      </Link>
-    </>
-  );
+  const above = <Breadcrumbs queue={queue} />;
   if (value === undefined) {
     return (
       <Page title="Message" breadcrumbs={above}>
@@ -50,6 +36,7 @@ export function Message({ queue, id }: MessageProps): ReactNode {
   const { explained, message, receivesMax, result, denial } = value;
   const choices = mayChange ? choicesOf(queue, value) : undefined;
   const { blockedBy } = explained;
+  const { children, isClosed = false, parentQueue, parentId } = explained.job ?? {};
   return (
     <Page title="Message" breadcrumbs={above}>
       <section className="panel" aria-label="Status">
@@ -60,6 +47,11 @@ export function Message({ queue, id }: MessageProps): ReactNode {
           <Link to={{ page: "message", queue, id: blockedBy }}>
             View the message that blocks it
           </Link>
+        )}
+        {parentQueue !== undefined && parentId !== undefined && (
+          <p>
+            <Link to={{ page: "message", queue: parentQueue, id: parentId }}>View its parent</Link>
+          </p>
         )}
         {message !== undefined && (
           <ol className="life">
@@ -81,6 +73,9 @@ export function Message({ queue, id }: MessageProps): ReactNode {
           />
         )}
       </section>
+      {children !== undefined && explained.reason === "children" && (
+        <Children queue={queue} id={id} counts={children} isClosed={isClosed} />
+      )}
       {result !== undefined && <Result response={result} />}
       <Attempts
         queue={message?.deadLetterSource ?? queue}
@@ -95,5 +90,17 @@ export function Message({ queue, id }: MessageProps): ReactNode {
         </section>
       )}
     </Page>
+  );
+}
+
+function Breadcrumbs({ queue }: Pick<MessageProps, "queue">): ReactNode {
+  const owner = ownerOfManagedQueue(queue);
+  const tab = owner === undefined ? "messages" : "dead-letters";
+  return (
+    <>
+      <Link to={{ page: "queues" }}>Queues</Link>
+      <span aria-hidden="true"> / </span>
+      <Link to={{ page: "queue", queue: owner ?? queue, tab }}>{owner ?? queue}</Link>
+    </>
   );
 }

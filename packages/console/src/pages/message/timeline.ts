@@ -120,6 +120,8 @@ function currentStep(
   }
   if (heldBy?.isCancelled)
     return { title: "Cancelled", text: "Its worker still holds its lease.", when: "now" };
+  if (job?.isClosed)
+    return { title: "Being cancelled", text: "It is removed after its descendants.", when: "now" };
   if (reason === "children") {
     const text = `Their counts have not changed for ${duration(Number(job?.childrenUnchangedMs ?? 0))}.`;
     return { title: "Waiting for its children", text, when: "now" };

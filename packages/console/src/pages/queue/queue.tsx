@@ -9,7 +9,7 @@ import { useWorkerLists } from "../../api/worker-lists.ts";
 import { Link } from "../../components/link.tsx";
 import { Loading, Notices } from "../../components/notice.tsx";
 import { queueNotices, unknownHealthOf, useQueueHealth } from "../../health/queue-health.ts";
-import { goTo, QUEUE_TABS, type QueueTab } from "../../routes.ts";
+import { currentPath, goTo, QUEUE_TABS, type QueueTab } from "../../routes.ts";
 import {
   formatBound,
   ownDeadLettersOf,
@@ -17,6 +17,7 @@ import {
   sumOf,
 } from "../../stats/dead-letter-counts.ts";
 import { recordSample } from "../../stats/samples.ts";
+import { useStore } from "../../store.ts";
 import { shortCount } from "../../text/format.ts";
 import { DeadLetters } from "../dead-letters/dead-letters.tsx";
 import { Page } from "../page.tsx";
@@ -59,6 +60,8 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
     health.refresh();
   };
   const workers = useWorkerLists(tab === "now" ? [queue] : [], WORKERS_EVERY_MS);
+  // The messages tab reads its filters when it is mounted, but a notice can link to other filters while it is open.
+  const [, query] = useStore(currentPath).split("?");
   const above = <Link to={{ page: "queues" }}>Queues</Link>;
   if (value === undefined) {
     return (
@@ -93,7 +96,7 @@ export function Queue({ queue, tab }: QueueProps): ReactNode {
           <StatsTab {...value} workers={workers.get(queue) ?? {}} />
         </Tabs.Panel>
         <Tabs.Panel value="messages">
-          <Messages description={description} />
+          <Messages key={query} description={description} />
         </Tabs.Panel>
         <Tabs.Panel value="dead-letters">
           <DeadLetters queue={queue} onChange={refresh} />
