@@ -138,7 +138,13 @@ describe("send", () => {
       allowFailures: maybe(fc.constant(true)),
       parent: maybe(
         fc
-          .record({ queue: text, id: text, index: maybe(u32), repair: maybe(fc.constant(true)) })
+          .record({
+            queue: text,
+            id: text,
+            index: maybe(u32),
+            repair: maybe(fc.constant(true)),
+            children: maybe(u32),
+          })
           .map(present),
       ),
       inheritsParent: maybe(fc.constant(true)),

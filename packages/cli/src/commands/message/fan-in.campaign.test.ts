@@ -50,6 +50,29 @@ test("explain, show, peek and result show a parent's progress, and reschedule ne
   expect(JSON.parse((await run("receive", "q", "--json")).out)).toMatchObject({ children });
 });
 
+test("a repeated line names its unrepaired place, and a repair fails while its slot is in use", async () => {
+  const { run, cluster, own, id, lines } = await setUpParent();
+  const lineOf = (repair: boolean): string =>
+    JSON.stringify({ data: 1, slot: "s", parent: { queue: "q", id, index: 1, repair } });
+  lines[0] = lineOf(false);
+  await run("send", "pages", "--jsonl");
+  const newer = await own.queue("pages").send({ body: "newer", slot: "s" });
+  await (await cluster()).until(
+    async () => (await own.queue("q").result(id)).children?.failed === 1,
+  );
+  expect(await run("send", "pages", "--jsonl")).toMatchObject({
+    code: 0,
+    err: expect.stringContaining("still has failed places (1)"),
+  });
+  lines[0] = lineOf(true);
+  expect(await run("send", "pages", "--jsonl")).toMatchObject({
+    code: 5,
+    err: expect.stringContaining("line 1: UNSAFE: child 1 was not repaired"),
+  });
+  await own.queue("pages").cancel(newer.messageId);
+  expect((await run("send", "pages", "--jsonl")).out).toBe("sent 1 message\n");
+});
+
 test("the JSON of a received parent or child is sent on as an ordinary message", async () => {
   const { run, own, lines } = await setUpParent();
   await run("send", "q", "empty", "--children", "0", "--allow-failures");

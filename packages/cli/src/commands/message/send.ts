@@ -1,6 +1,6 @@
 /** `kqueuey send`: sends an argument, a file or the lines of standard input. */
 import type { ClusterClient, NewMessage } from "@kqueuey/client";
-import { JOB_LIMITS } from "@kqueuey/contract";
+import { JOB_LIMITS, NO_MESSAGE_ID } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { UsageError } from "../../args/usage-error.ts";
 import { collectPair, durationParser, parseDuration } from "../../args/values.ts";
@@ -15,7 +15,7 @@ import { addFanInOptions, type FanInFlags, fanInOptionsOf, withJoins } from "./f
 import { addInputOptions, type InputOptions, messageInputOf, readsLines } from "./message-input.ts";
 import { addMessageJobOptions, checkSlotOptions } from "./message-options.ts";
 import { parseResultWait, printResult } from "./result.ts";
-import { sendLines } from "./send-lines.ts";
+import { sendLines, warnOfUnrepaired } from "./send-lines.ts";
 
 interface Options extends ClusterOptions, InputOptions, FanInFlags {
   readonly wait?: number;
@@ -118,9 +118,11 @@ async function sendOne(
   const { signal } = context;
   const queue = client.queue(call.queue);
   const sent = await queue.send(message, { signal });
+  warnOfUnrepaired(context, sent.unrepaired);
+  const original = sent.messageId === NO_MESSAGE_ID ? "an earlier child" : sent.messageId;
   const text =
     sent.duplicate === true
-      ? `dropped as a duplicate of ${sent.messageId}\n`
+      ? `dropped as a duplicate of ${original}\n`
       : `sent ${sent.messageId}${sent.replaced === true ? ", which replaced the message in its slot" : ""}\n`;
   if (options.wait === undefined) return print(context, options, { json: sent, text });
   // The id is printed first, so that the user can still ask for the result after an interruption.

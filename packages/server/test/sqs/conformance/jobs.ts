@@ -147,6 +147,33 @@ export const JOBS: readonly Behaviour[] = [
   },
   {
     action: "SendMessage",
+    behaviour: "the word `repair` at the end of `kqueuey.parent`",
+    service: "`InvalidParameterValue`",
+    ours: "sends [a failed child](#parents-and-children) again",
+    test: async (sqs) => {
+      const [parents, QueueUrl] = [await sqs.createQueue("parents"), await sqs.createQueue("q")];
+      const { MessageId } = await ok(sqs, "SendMessage", {
+        QueueUrl: parents,
+        MessageBody: "parent",
+        MessageSystemAttributes: jobOptions({ children: "2" }),
+      });
+      const child = (mode: string) => ({
+        QueueUrl,
+        MessageBody: "child",
+        MessageSystemAttributes: jobOptions({ parent: `${parents} ${String(MessageId)} 0${mode}` }),
+      });
+      await assertRejected(sqs.call("SendMessage", child(" again")), "InvalidParameterValue");
+      await ok(sqs, "SendMessage", child(""));
+      await ok(sqs, "PurgeQueue", { QueueUrl });
+      sqs.clock.advance(500);
+      await ok(sqs, "SendMessage", child(" repair"));
+      const skipped = await ok(sqs, "SendMessage", child(" repair"));
+      assert.equal(skipped["MessageId"], "00000000-0000-0000-0000-000000000000");
+      assert.equal((await receive(sqs, QueueUrl)).length, 1);
+    },
+  },
+  {
+    action: "SendMessage",
     behaviour: "the system attribute `kqueuey.inheritsParent`",
     service: "`InvalidParameterValue`",
     ours: "with `kqueuey.completes`, the parent waits for the new message instead",
