@@ -60,7 +60,7 @@ const FOLDERS = {
   "server/src":
     "host config transport broker observe members backup http auth api declared edge lifecycle",
   "server/src/broker":
-    "messages settings calls status partitions results leases send topics dead-letters fan-in message-changes attributes schedules moves publish queues follow-ups inspect health",
+    "messages settings calls status partitions results leases send topics dead-letters message-changes fan-in attributes schedules moves publish queues follow-ups inspect health",
   "client/src":
     "gen api async validation compatibility failures tracing connections rpc admin cluster producer follow-ups consumer leases results schedules topics handles worker",
   "cli/src":
