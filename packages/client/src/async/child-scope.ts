@@ -25,7 +25,7 @@ const storage = new AsyncLocalStorage<ChildScope | undefined>();
 
 /**
  * Calls `handler`, which processes a child, and returns its result. If the handler returns while it is still sending a
- * parent, the result waits for that call and fails with it. The acknowledgement could otherwise release the outer parent.
+ * parent, the result waits for that call and fails with it. The outer parent could otherwise run too early.
  */
 export function runInChildScope(
   { call, job }: Omit<ChildScope, "awaited">,
@@ -40,7 +40,7 @@ export function runInChildScope(
   });
 }
 
-/** Returns the scope if the caller belongs to the handler of a child. A timer may outlast the handler that started it. */
+/** Returns the scope if the caller belongs to a child's handler. A timer may outlast the handler that started it. */
 export function currentChildScope(): ChildScope | undefined {
   const scope = storage.getStore();
   return scope?.call.hasEnded === false ? scope : undefined;

@@ -103,7 +103,7 @@ test.each<[string, Parse, object]>([
 test.each([
   ["1m", ONE_DOCUMENT],
   ["2d", { total: 2 }],
-])(
+] as const)(
   "a handler that dies after its document is awaited until a redrive after %s",
   async (pause, run) => {
     const flow = await startFlow();

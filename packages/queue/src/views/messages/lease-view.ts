@@ -26,7 +26,7 @@ export interface CurrentLease {
   readonly isCancelled: boolean;
 }
 
-/** What has become of the delivery that a receipt names. A job whose lease has expired is running until the next one. */
+/** What has become of the delivery that a receipt names. It counts as running until the next delivery. */
 export type JobStanding =
   | { readonly state: "running"; readonly place?: Place }
   | { readonly state: "ended" | "cancelled" | "redelivered" };

@@ -101,14 +101,16 @@ class JoinBench extends JobBench {
   ): Promise<string> {
     const { engine, broker } = this.cluster.leader;
     const call = engine.call.bind(engine);
-    const held = Promise.withResolvers<() => void>();
-    const spy = vi.spyOn(engine, "call").mockImplementation((group, request, done) => {
-      if (!isHeld(request)) return call(group, request, done);
-      held.resolve(() => call(group, request, done));
-      return 0;
+    const spy = vi.spyOn(engine, "call");
+    const held = new Promise<() => void>((resolve) => {
+      spy.mockImplementation((group, request, done) => {
+        if (!isHeld(request)) return call(group, request, done);
+        resolve(() => call(group, request, done));
+        return 0;
+      });
     });
     const sent = broker.send(caller, "inner", [documentOf(job, "d")]);
-    const resume = await this.finish(held.promise);
+    const resume = await this.finish(held);
     spy.mockRestore();
     await between();
     resume();

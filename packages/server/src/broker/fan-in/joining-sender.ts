@@ -1,6 +1,6 @@
 /**
- * Sends the parents that a running job adds to its own, *outer* parent. The job's receipt leads to its place, a claim at
- * the outer parent finds or adds a place for the new parent, and the new parent is stored as the holder of that place.
+ * Sends the parents that a running job adds to its own, *outer* parent. The job's receipt leads to its place, a claim
+ * at the outer parent finds or adds a place for the new parent, and the new parent is stored as that place's holder.
  *
  * The receipt of the job's latest delivery is the only authority that this needs. Whoever has it can already keep the
  * outer parent waiting, and the results reveal nothing about that parent except its id.
@@ -175,7 +175,7 @@ export class JoiningSender {
     throw new KQueueyError("UNAVAILABLE", text);
   }
 
-  /** If this returns false after the new parent has been stored, any later cancellation of the flow finds that parent. */
+  /** If this returns false after the new parent has been stored, any later cancellation of the flow finds it. */
   async #isFlowCancelled(
     context: CallContext,
     outer: ParentAddress,
@@ -199,7 +199,7 @@ function isJoining({ job }: NewMessage): boolean {
   return (job?.joins ?? "") !== "";
 }
 
-/** Returns a key that is private to an outer parent. It is shown as a valid key, so that an export can be sent again. */
+/** Returns a key that is private to an outer parent. It is shown as a valid key, which an import requires. */
 function keyWithin(outerId: string, key: string): string {
   const shown = `${outerId}/${key}`;
   return privateKey(isTextId(shown) ? shown : `${outerId}#${toHex(digestOf(key, 16))}`);
