@@ -1,11 +1,13 @@
 /** Tests the repair of children under retried calls, late reports and an earlier feature level. */
-import { must } from "@kqueuey/base";
+import { ByteWriter, must } from "@kqueuey/base";
 import { formatBatchKey, NO_MESSAGE_ID } from "@kqueuey/contract";
-import { COMMAND } from "@kqueuey/queue";
+import { COMMAND, encodeCloseParents, sequence } from "@kqueuey/queue";
+import { METADATA_GROUP } from "@kqueuey/replica";
 import { describe, expect, test } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
 import { FIFO, intercept, message } from "../../../test/partition-bench.ts";
 import type { NewMessage } from "../broker.ts";
+import { callEngine } from "../calls/engine-call.ts";
 import type { JobOptions } from "../job-types.ts";
 
 /** Opens a cluster with a parent of three children, whose first failure in `q` is final. */
@@ -86,6 +88,19 @@ test("a cancelled child whose place is still pending does not replace a newer me
   expect(await bench.send("q", [inSlot])).toMatchObject([{ unrepaired: [0] }]);
   for (const each of withheld) each.end();
   expect(await bench.texts("q")).toEqual(["newer"]);
+});
+
+test("a closed parent refuses new children, repeated ones and repairs", async () => {
+  const { bench, child } = await open();
+  await bench.send("q", [child(0)]);
+  const { engine } = bench.cluster.node;
+  const entry = engine.replica(METADATA_GROUP)?.machine.findQueue("parents");
+  const { group, queueId } = must(entry, "the queue of the parent");
+  const writer = new ByteWriter();
+  encodeCloseParents(writer, [{ group, queueId, sequence: sequence(1) }]);
+  await bench.finish(callEngine(engine, group, { kind: "command", command: writer.take() }));
+  for (const each of [child(1), child(0), child(0, true)])
+    await expect(bench.send("q", [each])).rejects.toThrow(/is being cancelled/);
 });
 
 test("below level 11, a repeat drops a dead child as a duplicate, and a repair is refused", async () => {

@@ -1,6 +1,6 @@
 /**
- * Decides from the state of its place what becomes of a child that is sent, from feature level 11. A *holder* of a place
- * is a message that has it and is not a dead letter.
+ * Decides from the state of its place what becomes of a child that is sent, from feature level 11.
+ * A dead letter does not count as the holder of a place here, because it runs only after a redrive.
  *
  * - A child whose place is done is skipped.
  * - A child whose place is pending keeps its key, which drops it if it was stored before. A repair skips it if the
@@ -80,7 +80,7 @@ export async function sendRepairing(
   );
   const before = new PlaceSurveys(calls, context, places);
   const plans = await Promise.all(
-    messages.map((message, at) => {
+    messages.map(async (message, at) => {
       const child = children[at];
       return child === undefined ? { message } : planChild(child, before, parents.callSuffix);
     }),
