@@ -1,35 +1,10 @@
 /** The bugs that are planted to test the checks of stack runs. Every check has at least one. */
-import type { Bug, Patch } from "../../sim/planted/bug.ts";
-import { type Check, PROMISES } from "../src/checks/findings.ts";
 import { PLAIN_LETTERS } from "../src/dead-letters/letter-plan.ts";
 import type { Acknowledgement } from "../src/fan-in/fan-in-plan.ts";
 import { type IncidentPlan, PLAIN_INCIDENT } from "../src/incidents/incident-plan.ts";
-import type { StackPlan } from "../src/run/stack-plan.ts";
 import { PLAIN_TENANTS, type TenantPlan, type TenantRound } from "../src/tenants/tenant-plan.ts";
-import type { WorkloadPlan } from "../src/workload/workload-plan.ts";
-
-/** A bug with the run that exposes it. */
-export interface StackBug extends Bug {
-  /** The changes to a small run on one node. Without them, the ordinary seeds must find the bug. */
-  readonly tuning:
-    | Partial<
-        WorkloadPlan &
-          Pick<
-            StackPlan,
-            | "faults"
-            | "secured"
-            | "flood"
-            | "unique"
-            | "fanIn"
-            | "letters"
-            | "tenants"
-            | "importPartitions"
-            | "incident"
-            | "cacheCap"
-          >
-      >
-    | undefined;
-}
+import { FLOW_BUGS } from "./flow-bugs.ts";
+import { bug, type StackBug } from "./stack-bug.ts";
 
 const SPLITS: StackBug["tuning"] = {
   features: ["history", "failures", "splitBatches"],
@@ -437,9 +412,8 @@ export const STACK_BUGS: readonly StackBug[] = [
   }),
   bug("repeated-fan-out-sends-no-children", "released-parents", {
     file: "client/src/handles/fan-outs.ts",
-    find: "const { messageId, duplicate } = await this.#deps.queue(queue).send(message, options);",
-    replace:
-      "const { messageId, duplicate } = await this.#deps.queue(queue).send(message, options); if (duplicate) return { messageId };",
+    find: "const { messageId, duplicate } = sent;",
+    replace: "const { messageId, duplicate } = sent; if (duplicate) return { messageId };",
     tuning: fanIn("return"),
   }),
   bug("selection-lists-letters-beyond-its-bounds", "selected-letters", {
@@ -527,6 +501,7 @@ export const STACK_BUGS: readonly StackBug[] = [
     replace: "",
     tuning: tenants("cancel"),
   }),
+  ...FLOW_BUGS,
 ];
 
 function tenants(round: TenantRound, changes: Partial<TenantPlan> = {}): StackBug["tuning"] {
@@ -547,21 +522,5 @@ function incident(
   return {
     senders: [],
     incident: { ...PLAIN_INCIDENT, kind, durationMs, attempts, batchSize, concurrency: 4 },
-  };
-}
-
-function bug(
-  name: string,
-  check: Check | "internal-error",
-  { tuning, ...patch }: Patch & Partial<Pick<StackBug, "tuning">>,
-): StackBug {
-  const promise = PROMISES[check === "internal-error" ? "valid-calls" : check];
-  return {
-    name,
-    promise,
-    patches: [patch],
-    caughtBy: [check],
-    seedsMax: tuning ? 10 : 100,
-    tuning,
   };
 }

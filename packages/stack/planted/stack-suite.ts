@@ -5,7 +5,8 @@ import { PLAIN_CLUSTER } from "../src/cluster/cluster-plan.ts";
 import { STACK_SIMULATOR } from "../src/run/simulator.ts";
 import { planOfSeed, type StackPlan, withFlood, withIncident } from "../src/run/stack-plan.ts";
 import { PLAIN_WORKLOAD, type WorkloadPlan } from "../src/workload/workload-plan.ts";
-import { STACK_BUGS, type StackBug } from "./catalogue.ts";
+import { STACK_BUGS } from "./catalogue.ts";
+import type { StackBug } from "./stack-bug.ts";
 
 const SMALL_WORKLOAD: WorkloadPlan = {
   ...PLAIN_WORKLOAD,
@@ -27,7 +28,7 @@ export const STACK_SUITE: Suite<StackBug, StackPlan> = {
   planOf({ tuning, caughtBy }, seed) {
     if (tuning === undefined) return planOfSeed(seed, { cluster: false });
     const { faults = [], secured = false, flood, unique, importPartitions, ...rest } = tuning;
-    const { incident, cacheCap, fanIn, letters, tenants, ...changes } = rest;
+    const { incident, cacheCap, fanIn, flows, letters, tenants, ...changes } = rest;
     const workload = { ...SMALL_WORKLOAD, seed, ...changes };
     const plan = { ...PLAIN_CLUSTER, seed, secured, workload, faults, faultyMs: 2_000 };
     if (incident !== undefined) return withIncident({ ...plan, faultyMs: 1 }, incident);
@@ -36,6 +37,7 @@ export const STACK_SUITE: Suite<StackBug, StackPlan> = {
     if (caughtBy.includes("side-effects")) return { ...plan, hasTeardowns: true };
     if (unique !== undefined) return { ...plan, unique };
     if (fanIn !== undefined) return { ...plan, fanIn };
+    if (flows !== undefined) return { ...plan, flows };
     if (letters !== undefined) return { ...plan, letters };
     if (tenants !== undefined) return { ...plan, tenants };
     if (importPartitions !== undefined) return { ...plan, importPartitions };

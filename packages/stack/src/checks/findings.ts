@@ -34,7 +34,12 @@ export const PROMISES = {
   "complete-parents":
     "a parent starts only after its children have ended, and has the right counts",
   "released-parents": "every parent whose children have ended runs after the faults have ended",
-  "repeated-fan-outs": "a repeated fan-out stores neither its parent nor a child again",
+  "repeated-fan-outs": "a repeated fan-out stores nothing again, except a failed child once",
+  "joined-parents": "a parent waits for every parent that the handler of one of its children sent",
+  "done-places": "no repeat, repair or redrive stores a child for a place that is done",
+  "repaired-places": "a repair or a redrive fills every failed place that it does not report",
+  "listed-children": "the listing of a flow at rest has exactly its unfinished descendants",
+  "cancelled-flows": "no parent of a cancelled flow runs, and none of its descendants remains",
   "in-flight-limits": "the handlers with valid leases stay within the concurrency limits",
   "rate-limit": "handlers start no faster than the rate limit allows",
   "topic-copies": "a publish reaches every matching subscription once, or none if it failed",

@@ -25,7 +25,11 @@ export interface Task {
   readonly isOptional: boolean;
   /** What the next run does instead of finishing. */
   failure: "retry" | "death" | undefined;
+  /** The child that a repeated `fanOut` sends once more after its place has failed, and that then sends this task. */
+  resentWith?: Task;
   messageId?: string;
+  /** The id of the task's message after such a repeat. */
+  secondId?: string;
   hasFinished?: true;
   hasDied?: true;
   /** A cancellation frees the key of a child, so a repeated `fanOut` may store it again. */
@@ -60,12 +64,15 @@ export class TaskLedger {
     return this.#drawParent(count, false);
   }
 
-  /** Returns the task of a message, and checks that the task has been stored under no other id. */
+  /** Returns the task of a message, and checks that the task has not been stored too often. */
   identify(body: string, messageId: string): Task {
     const task = must(this.#tasks[Number(body)], "the task of a message");
     task.messageId ??= messageId;
-    if (task.messageId !== messageId && !task.isCancelled)
-      this.#findings.report("repeated-fan-outs", `task ${body} of ${task.stage} was stored twice`);
+    if (task.messageId === messageId || task.isCancelled) return task;
+    if (task.resentWith !== undefined && mayHaveFailed(task.resentWith))
+      task.secondId ??= messageId;
+    if (task.secondId !== messageId)
+      this.#findings.report("repeated-fan-outs", `task ${body} of ${task.stage} was stored again`);
     return task;
   }
 
@@ -123,6 +130,8 @@ export class TaskLedger {
         return this.#drawChild("first", allowFailures);
       return this.#add({ stage: "first", isOptional: allowFailures, failure: undefined });
     });
+    for (const child of children)
+      if (!allowFailures && child.children === undefined) markResent(child, child);
     // An inner parent may pass its own place on. Any other parent has none, so its "heir" is an ordinary follow-up.
     const heir = random.chance(1, 3) && { heir: this.#drawChild("second", false) };
     const failure = this.#drawFailure();
@@ -164,6 +173,11 @@ export class TaskLedger {
   #report({ number }: Task, what: string, counts: ChildCounts | undefined): void {
     this.#findings.report("complete-parents", `task ${number} ${what}: ${JSON.stringify(counts)}`);
   }
+}
+
+function markResent(task: Task, child: Task): void {
+  task.resentWith = child;
+  for (const next of [task.heir, task.notice]) if (next !== undefined) markResent(next, child);
 }
 
 /** Whether the last stage of a child has finished. */

@@ -5,6 +5,7 @@ import { PLAIN_CLUSTER, simplerClusters } from "../cluster/cluster-plan.ts";
 import { CAP_FEATURES } from "../cluster/low-caps.ts";
 import { LETTER_FEATURES, simplerLetters } from "../dead-letters/letter-plan.ts";
 import { FAN_IN_FEATURES, simplerFanIns } from "../fan-in/fan-in-plan.ts";
+import { FLOW_FEATURES, simplerFlows } from "../fan-in/flows/flow-plan.ts";
 import { INCIDENTS, PLAIN_INCIDENT } from "../incidents/incident-plan.ts";
 import { simplerTenants, TENANT_FEATURES } from "../tenants/tenant-plan.ts";
 import { FEATURES, PLAIN_WORKLOAD, type WorkloadPlan } from "../workload/workload-plan.ts";
@@ -14,6 +15,7 @@ import {
   withBystander,
   withCorrectedImports,
   withFanIn,
+  withFlows,
   withIncident,
   withLetters,
   withLowCaps,
@@ -31,6 +33,7 @@ const { reserveBytes: _, ...REQUIRED_SIZES } = PLAIN_CLUSTER.sizes;
 /** The parts that some seeds add to their plans, in this order. */
 const ADDITIONS: readonly ((plan: StackPlan) => StackPlan)[] = [
   withFanIn,
+  withFlows,
   withTeardowns,
   withLowCaps,
   withBystander,
@@ -59,6 +62,8 @@ export const STACK_SIMULATOR: Simulator<StackPlan> = {
     simplerUniqueJobs,
     ({ fanIn, ...plan }) =>
       fanIn ? [plan, ...simplerFanIns(fanIn).map((each) => ({ ...plan, fanIn: each }))] : [],
+    ({ flows, ...plan }) =>
+      flows ? [plan, ...simplerFlows(flows).map((each) => ({ ...plan, flows: each }))] : [],
     ({ letters, ...plan }) =>
       letters ? [plan, ...simplerLetters(letters).map((each) => ({ ...plan, letters: each }))] : [],
     ({ tenants, ...plan }) =>
@@ -73,6 +78,7 @@ export const STACK_SIMULATOR: Simulator<StackPlan> = {
     ...FEATURES,
     ...UNIQUE_FEATURES,
     ...FAN_IN_FEATURES,
+    ...FLOW_FEATURES,
     ...LETTER_FEATURES,
     ...TENANT_FEATURES,
     ...INCIDENTS,

@@ -12,6 +12,7 @@ import type {
 } from "../cluster/stack-fault.ts";
 import { drawLetters, type LetterPlan } from "../dead-letters/letter-plan.ts";
 import { batchBytesOf, drawFanIn, type FanInPlan } from "../fan-in/fan-in-plan.ts";
+import { drawFlows, type FlowPlan } from "../fan-in/flows/flow-plan.ts";
 import { drawIncident, type IncidentPlan } from "../incidents/incident-plan.ts";
 import { drawTenants, type TenantPlan } from "../tenants/tenant-plan.ts";
 import type { KeyChange } from "../workload/access-keys.ts";
@@ -53,6 +54,7 @@ export interface StackPlan extends ClusterPlan {
   readonly flood?: FloodPlan;
   readonly unique?: UniquePlan;
   readonly fanIn?: FanInPlan;
+  readonly flows?: FlowPlan;
   readonly letters?: LetterPlan;
   readonly tenants?: TenantPlan;
   /** The number of partitions of a queue whose imports are purged and corrected. */
@@ -73,6 +75,8 @@ const SEGMENT_BYTES = 256 * KIB;
 const BYSTANDER_MEMORY_BYTES = 24 * KIB;
 /** The last digits of the seeds with parents. They include seeds with low caps and with full disks. */
 const FAN_IN_DIGITS = [1, 3, 4, 5, 8];
+/** The last digits of the seeds with flows, which are those with low caps and those with full disks. */
+const FLOW_DIGITS = [1, 5];
 const ACTIONS = ["kill", "freeze", "pause", "stop"] as const;
 const METHODS = [
   "any",
@@ -168,6 +172,11 @@ export function withFanIn(plan: StackPlan): StackPlan {
   // A real node refuses to start unless a segment holds two of its largest requests.
   const walSegmentBytes = Math.max(plan.sizes.walSegmentBytes, 2 * batchBytesOf(fanIn));
   return { ...plan, fanIn, sizes: { ...plan.sizes, walSegmentBytes } };
+}
+
+/** Adds the flow application to a fifth of the seeds, whose nodes have enough memory to keep every key. */
+export function withFlows(plan: StackPlan): StackPlan {
+  return FLOW_DIGITS.includes(plan.seed % 10) ? { ...plan, flows: drawFlows(plan.seed) } : plan;
 }
 
 /**

@@ -13,6 +13,8 @@ import { StackCluster } from "../cluster/stack-cluster.ts";
 import { LetterApplication } from "../dead-letters/letter-application.ts";
 import { FanInApplication } from "../fan-in/fan-in-application.ts";
 import { FanInContext } from "../fan-in/fan-in-context.ts";
+import { FlowApplication } from "../fan-in/flows/flow-application.ts";
+import { FlowContext } from "../fan-in/flows/flow-context.ts";
 import { runIncident } from "../incidents/run-incident.ts";
 import { PATIENT_WAITS } from "../incidents/sustained-overload.ts";
 import { TenantApplication } from "../tenants/tenant-application.ts";
@@ -108,10 +110,13 @@ class StackRun {
     if (bystander !== undefined) await bystander.start();
     const uniqueJobs = unique && new UniqueJobs(stack, load.findings, seed);
     if (unique !== undefined) await uniqueJobs?.start(unique);
-    const { fanIn, letters, tenants } = this.#plan;
+    const { fanIn, flows, letters, tenants } = this.#plan;
     const parents =
       fanIn && new FanInApplication(new FanInContext(stack, fanIn, load.findings, seed));
     if (parents !== undefined) await parents.start();
+    const flowApplication =
+      flows && new FlowApplication(new FlowContext(stack, flows, load.findings, seed));
+    if (flowApplication !== undefined) await flowApplication.start();
     const operator = letters && new LetterApplication(stack, letters, load.findings, seed);
     if (operator !== undefined) await operator.start();
     const tenantApplication =
@@ -127,6 +132,7 @@ class StackRun {
     const teardowns = this.#plan.hasTeardowns && runTeardowns(stack, load.findings, isRunning);
     const operating = operator?.run(isRunning);
     const tenantRounds = tenantApplication?.run(isRunning);
+    flowApplication?.run(isRunning);
     const checking = this.#plan.checksHolders === true ? load.checkHolders() : undefined;
     for (const fault of faults) if (fault.atMs < faultyMs) void this.#inject(load, fault);
     await stack.sleep(faultyMs);
@@ -138,6 +144,7 @@ class StackRun {
     await stack.heal();
     const drains = [load.drain(DRAIN_MS), uniqueJobs?.drain(), parents?.drain()];
     drains.push(tenantRounds?.then(() => tenantApplication?.drain()));
+    drains.push(flowApplication?.drain());
     await Promise.all([...drains, checking, imports, teardowns, operating]);
     if (flood !== undefined) await runFlood(stack, flood, load.findings);
     await bystander?.stop();
