@@ -50,7 +50,7 @@ test("a waiting parent shows its children, and runs only after incomplete work i
   expect(errors).toEqual([]);
 });
 
-/** Starts a flow whose first two children have failed in a second stage, and whose other 58 children have not run. */
+/** Starts a flow whose last two children have failed in a second stage, and whose other 58 children have not run. */
 async function startFlow() {
   const [browser, cluster] = await Promise.all([openBrowser(), startCluster({ nodes: 1 })]);
   onTestFinished(() => browser.close());
@@ -68,14 +68,14 @@ async function startFlow() {
     body: `page ${index}`,
     parent: { queue: "books", id, index },
   });
-  await pages.sendBatch([childAt(0), childAt(1)]);
+  await pages.sendBatch([childAt(58), childAt(59)]);
   const worker = pages.work((_, { send }) => send(prints, { body: "print", inheritsParent: true }));
   for (let failed = 0; failed < 2; failed++)
     await prints.release(await prints.receive({ maxMessages: 1, waitMs: 20_000 }), {
       error: "out of ink",
     });
   await worker.stop();
-  await pages.sendBatch(Array.from({ length: 58 }, (_, at) => childAt(at + 2)));
+  await pages.sendBatch(Array.from({ length: 58 }, (_, at) => childAt(at)));
   await expect.poll(async () => (await books.result(id)).children?.failed).toBe(2);
   const queues = `${cluster.url(1)}/console/queues`;
   const { page, errors } = await visit(browser, `${queues}/books/messages`);
@@ -122,7 +122,7 @@ test("a parent links to its dead children in a later stage, which link back and 
   await page.getByText("1 dead letter redriven").waitFor();
   await panel.getByText("dead letter", { exact: true }).waitFor({ state: "detached" });
   await button("Show more").click();
-  await panel.getByText(/The failed child with the index [01] has no dead letter/).waitFor();
+  await panel.getByText(/The failed child with the index 5[89] has no dead letter/).waitFor();
   expect(await client.describeQueue("prints")).toMatchObject({ available: 1 });
   expect(errors).toEqual([]);
 });
@@ -139,12 +139,12 @@ test("the dialogs count the children that they delete, and a cancellation can re
 
   await page.goto(`${queues}/prints/dead-letters`);
   await button("Purge …").click();
-  await dialog.getByText("This includes 2 children").waitFor();
+  await dialog.getByText("messages include 2 children").waitFor();
   await page.goto(`${queues}/pages`);
   await button("More actions for pages").click();
   await page.getByRole("menuitem", { name: "Delete" }).click();
   await dialog
-    .getByText(`This includes 58 children of waiting parents, such as ${id} in books`)
+    .getByText(`messages include 58 children of waiting parents, such as ${id} in books`)
     .waitFor();
 
   // A node of release 2.0.0 does not know the count, and must not prevent a deletion.
@@ -164,5 +164,33 @@ test("the dialogs count the children that they delete, and a cancellation can re
   await page.getByText("It had 60 unfinished descendants").waitFor();
   for (const queue of ["books", "pages", "prints.dead"])
     expect(await client.describeQueue(queue)).toMatchObject({ available: 0, delayed: 0 });
+  expect(errors).toEqual([]);
+});
+
+test("the notice of a stalled parent leads to its page, which shows when it is closed", async ({
+  skip,
+}) => {
+  if (browserPath === undefined) skip(NO_BROWSER);
+  const { client, page, errors, button, panel } = await startFlow();
+  await client.purgeQueue("pages");
+  await page.getByRole("link", { name: "a parent's children make no progress" }).click();
+  await page.getByRole("button", { name: "Delayed", pressed: true }).waitFor();
+  await page.getByRole("link", { name: "View children" }).click();
+  await panel
+    .getByText(/The failed children with the indexes 0, 1, .* 57 have no dead letter/)
+    .waitFor();
+
+  // A parent stays closed only after a fault during its cancellation, so the test changes the responses instead.
+  await page.route(/\/(ExplainMessage|PeekMessages)$/, async (route) => {
+    const response = await route.fetch();
+    const body = (await response.text()).replaceAll('"isClosed":false', '"isClosed":true');
+    await route.fulfill({ response, body });
+  });
+  await page.getByText("Being cancelled", { exact: true }).waitFor();
+  for (const name of ["Reschedule …", "Redrive children"])
+    expect(await button(name).count()).toBe(0);
+  await button("Cancel …").click();
+  expect(await page.getByLabel("Also cancel its descendants").isChecked()).toBe(true);
+  await page.unrouteAll({ behavior: "ignoreErrors" });
   expect(errors).toEqual([]);
 });

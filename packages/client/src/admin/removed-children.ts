@@ -20,10 +20,13 @@ export type ChildRemoval =
       readonly selection: { readonly store: string; readonly token: string };
     };
 
+/** The part of a reader that the count needs. */
+export type ChildCounter = Pick<ClusterReader, "countChildren" | "codeOf">;
+
 /** A count that takes longer is abandoned, so that it does not delay the deletion. */
 const COUNT_TIMEOUT_MS = 5_000;
 const PARENTS_NAMED = 3;
-const EFFECT = `A parent keeps waiting for a deleted child, unless it allows failures: ${CHILD_REPAIR}.`;
+const EFFECT = `A deleted child counts as failed, which stalls a waiting parent unless it allows failures: ${CHILD_REPAIR}.`;
 
 /** Returns the warning for deleting these messages, or undefined if none of them is a child. */
 export function describeChildrenAmong(
@@ -31,7 +34,7 @@ export function describeChildrenAmong(
 ): string | undefined {
   const count = messages.filter(({ job }) => job?.hasParent === true).length;
   if (count === 0) return undefined;
-  return `${messages.length === 1 ? "This message is a child" : `This includes ${formatChildren(count)}`}. ${EFFECT}`;
+  return `${messages.length === 1 ? "This message is a child" : `The deleted messages include ${formatChildren(count)}`}. ${EFFECT}`;
 }
 
 /**
@@ -39,7 +42,7 @@ export function describeChildrenAmong(
  * no children, because a user without parents must not be alarmed, and nothing may prevent the deletion.
  */
 export async function describeRemovedChildren(
-  readerFor: (signal: AbortSignal) => ClusterReader,
+  readerFor: (signal: AbortSignal) => ChildCounter,
   removal: ChildRemoval,
   signal: AbortSignal,
 ): Promise<string | undefined> {
@@ -60,7 +63,7 @@ export async function describeRemovedChildren(
   );
   const examples = [...parents].slice(0, PARENTS_NAMED).join(", ");
   const amount = `${isPartial ? "at least " : ""}${formatChildren(count)}`;
-  return `This includes ${amount} of waiting parents${examples && `, such as ${examples}`}. ${EFFECT}`;
+  return `The deleted messages include ${amount} of waiting parents${examples && `, such as ${examples}`}. ${EFFECT}`;
 }
 
 function requestsOf(removal: ChildRemoval): readonly RpcRequestInit<"countChildren">[] {

@@ -34,7 +34,7 @@ export function ConfirmRemoval(props: ConfirmRemovalProps): ReactNode {
   const effects =
     problem === undefined ? value : `What this deletes could not be counted. ${problem.message}`;
   const warning = useChildWarning(removal);
-  const text = [effects ?? "Counting …", warning, note].filter(Boolean).join(" ");
+  const text = [effects ?? "Counting …", note, warning].filter(Boolean).join(" ");
   const isReady = effects !== undefined && warning !== undefined;
   const dialog = { isOpen: true, isReady, title, text, action, onClose };
   if (name !== undefined) return <ConfirmByName {...dialog} name={name} onConfirm={onConfirm} />;

@@ -142,7 +142,7 @@ test.each(["id", "key"])(
 test("a deletion counts the children that it removes, and names their parent and the repair", async () => {
   const { run, own, id, letter } = await setUpFlow(DECLINING);
   const warning = new RegExp(
-    `This includes 1 child of waiting parents, such as ${id} in books\\. .*${REPAIR}`,
+    `messages include 1 child of waiting parents, such as ${id} in books\\. .*${REPAIR}`,
   );
   for (const command of [
     "queue purge pages",

@@ -50,7 +50,7 @@ export function PurgeDeadLetters(props: PurgeDeadLettersProps): ReactNode {
         onClose={() => setOpen(false)}
         name={queue}
         title={`Purge ${plural(count, "dead letter")} ${isOwn ? "of" : "stored in"} ${queue}`}
-        text={`${origin}${text} ${warning ? `${warning} ` : ""}All other messages are kept. Keep this tab open until the purge ends.`}
+        text={`${origin}${text} All other messages are kept. Keep this tab open until the purge ends.${warning ? ` ${warning}` : ""}`}
         action="Purge dead letters"
         isReady={countedWarning !== undefined}
         onConfirm={purge}

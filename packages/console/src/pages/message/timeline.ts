@@ -77,7 +77,7 @@ export function timelineOf(
     steps.push(...uncounted.map((step) => ({ ...step, text: `${step.text} ${order}` })));
   }
   steps.push(currentStep(message, explained));
-  const next = nextStep(message, receivesMax);
+  const next = message.job?.isClosed ? undefined : nextStep(message, receivesMax);
   return next === undefined ? steps : [...steps, next];
 }
 
