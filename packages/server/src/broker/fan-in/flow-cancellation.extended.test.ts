@@ -378,7 +378,7 @@ describe("a cancellation leaves nothing", () => {
     }));
 
   test("if the closed root is cancelled on its own meanwhile", () =>
-    expectNothingLeft(IS_STEP, async (bench, root) => async () => {
+    expectNothingLeft(nth(2, IS_STEP), async (bench, root) => async () => {
       await bench.cancel("roots", root);
       bench.cluster.advance(3_000);
     }));
@@ -432,11 +432,11 @@ test("a slow call returns after it has cancelled something, and names the root f
   await bench.document(messageId, 0, 2_500);
   const step = await bench.during(
     () => bench.run((broker) => broker.cancelFlow(context(), "roots", { key: "root" })),
-    IS_STEP,
+    nth(2, IS_STEP),
     async () => bench.cluster.advance(3_000),
   );
-  expect(step).toEqual({ outcome: "unfinished", messageId, descendants: 1_000 });
-  expect(await bench.cancelFlow(messageId)).toEqual({ outcome: "cancelled", descendants: 1_501 });
+  expect(step).toEqual({ outcome: "unfinished", messageId, descendants: 2_000 });
+  expect(await bench.cancelFlow(messageId)).toEqual({ outcome: "cancelled", descendants: 501 });
 });
 
 test("a flow with more parents than one command can name is cancelled, in any depth", async () => {

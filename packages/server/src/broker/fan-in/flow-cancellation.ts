@@ -46,7 +46,7 @@ interface Pass {
   readonly unavailable: readonly GroupId[];
 }
 
-/** After this time, a call that has cancelled something returns, and its caller continues with another. */
+/** A call returns this long after its first cancellation, so it makes progress however long its passes take. */
 const CALL_MS = 2_000;
 /** How long a call waits for messages in transit while it can cancel nothing else. */
 const TRANSIT_WAIT_MS = 5_000;
@@ -90,7 +90,7 @@ class FlowCancellation {
   /** The root and every parent that a pass has found, from the top. A parent stays here after it has ended. */
   readonly #parents: ParentAddress[] = [];
   readonly #depths = new Map<string, number>();
-  #endsAtMs = 0;
+  #endsAtMs: number | undefined;
 
   constructor(
     calls: QueueCalls,
@@ -118,7 +118,6 @@ class FlowCancellation {
 
   async #cancelFrom(first: Pass): Promise<boolean> {
     const { host } = this.#calls;
-    this.#endsAtMs = host.monotonicMs() + CALL_MS;
     let progressAtMs = host.monotonicMs();
     let cleanPasses = 0;
     let knownParents = 0;
@@ -148,7 +147,7 @@ class FlowCancellation {
   }
 
   get #isOutOfTime(): boolean {
-    return this.cancelled > 0 && this.#calls.host.monotonicMs() >= this.#endsAtMs;
+    return this.#endsAtMs !== undefined && this.#calls.host.monotonicMs() >= this.#endsAtMs;
   }
 
   #follow(addresses: readonly ParentAddress[], depth: number): void {
@@ -241,6 +240,7 @@ class FlowCancellation {
       if (outcome === undefined) return;
       if (outcome.kind !== "scanned") throw unexpectedResult(outcome.kind);
       this.cancelled += outcome.cancelled;
+      if (this.cancelled > 0) this.#endsAtMs ??= this.#calls.host.monotonicMs() + CALL_MS;
       from = outcome.next;
     }
   }
