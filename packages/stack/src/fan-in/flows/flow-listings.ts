@@ -76,11 +76,12 @@ export async function checkListing(
   const found: Stored[] = [];
   for (const child of listed) {
     const match = unfinished.find(({ id }) => id === child.messageId);
-    const { parent, index = child.parent.index } = match?.task.place ?? {};
+    const { parent, index = child.parent?.index } = match?.task.place ?? {};
     const isRight =
       match !== undefined &&
       match.state === LISTED_STATES[child.state] &&
       (child.source ?? child.queue) === context.queueOf(match.task.stage) &&
+      child.parent !== undefined &&
       child.parent.id === parent?.id &&
       child.parent.index === index;
     if (isRight) found.push(match);
