@@ -123,7 +123,7 @@ describe("a claim", () => {
 
 describe("a closed parent", () => {
   it.each([undefined, true] as const)(
-    "is never released (allowFailures: %s), but can be cancelled",
+    "keeps its counts and is never released (allowFailures: %s), but can be cancelled",
     (allowFailures) => {
       const driver = withParent(1, allowFailures);
       driver.claim(7);
@@ -139,6 +139,7 @@ describe("a closed parent", () => {
         expect(driver.change({ action: "reschedule", acceptsIncomplete })).toBe("parent-closed");
       driver.reload();
       expect(driver.depth()).toEqual(WAITING);
+      expect(driver.result(1)?.children).toMatchObject({ total: 2, done: 0, failed: 0 });
       expect(driver.change({ action: "cancel" })).toBe("cancelled");
       expect(driver.depth()).toEqual([0, 0, 0]);
     },

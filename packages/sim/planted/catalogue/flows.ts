@@ -24,9 +24,9 @@ function withJoins(plan: Plan, lostSend = 0): Plan {
 }
 
 /** Every cancellation stops after it has closed its parents. */
-function withClosedParents(plan: Plan, sparse = 0): Plan {
+function withClosedParents(plan: Plan): Plan {
   const rates = { join: 4_000, repeat: 10_000, cancel: 10_000, interrupt: 10_000 };
-  return withFlows(withParents(plan, {}, { sparse }), rates);
+  return withFlows(withParents(plan), rates);
 }
 
 /** One worker leaves a backlog, in which the scans meet the children of many parents. */
@@ -130,9 +130,9 @@ export const FLOW_BUGS: readonly PlantedBug[] = [
     promise: "a closed parent is never released",
     patches: [
       {
-        file: "queue/src/apply/fan-in/parents.ts",
-        find: "return !isClosed && ",
-        replace: "return ",
+        file: "queue/src/apply/fan-in/report-children.ts",
+        find: " || found.progress.isClosed",
+        replace: "",
       },
     ],
     caughtBy: ["closed-parents"],
@@ -169,7 +169,7 @@ export const FLOW_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: FILTER,
-        find: "each.queueId === place.queueId && each.group === place.group",
+        find: "queueId === place.queueId &&\n        group === place.group",
         replace: "true",
       },
     ],
@@ -240,8 +240,7 @@ export const FLOW_BUGS: readonly PlantedBug[] = [
     promise: "a checkpoint says which parents are closed",
     patches: [UNSTORED_FLAG],
     caughtBy: ["closed-parents", "state-equality"],
-    // These parents stay incomplete, because a node refuses to load a complete parent that is waiting and open.
-    plan: (plan) => withCheckpoints(withClosedParents(plan, 10_000)),
+    plan: (plan) => withCheckpoints(withClosedParents(plan)),
     seedsMax: 10,
   },
   {

@@ -44,15 +44,9 @@ export function findWaitingParent(core: Core, address: ParentAddress): FoundPare
   return { message, progress, parents };
 }
 
-/** Whether a parent with this progress is due. A closed parent never is. */
-export function isComplete({
-  total,
-  done,
-  failed,
-  allowFailures,
-  isClosed,
-}: ChildProgress): boolean {
-  return !isClosed && (allowFailures ? done + failed : done) === total;
+/** Whether a parent with this progress is due. */
+export function isComplete({ total, done, failed, allowFailures }: ChildProgress): boolean {
+  return (allowFailures ? done + failed : done) === total;
 }
 
 /** Gives a new, detached parent its job record. It ignores the queue's delay, so one without places is due at once. */

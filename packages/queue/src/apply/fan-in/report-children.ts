@@ -33,7 +33,7 @@ interface Changes {
   recovered: number;
 }
 
-/** Applies `reportChildren`. It drops the reports for parents that do not wait in this Raft group. */
+/** Applies `reportChildren`. It drops the reports for parents that are closed or do not wait in this Raft group. */
 export function applyReportChildren(core: Core, call: Call): void {
   let hasChanged = false;
   for (const report of readChildReports(call.reader()))
@@ -44,7 +44,7 @@ export function applyReportChildren(core: Core, call: Call): void {
 /** Returns whether the report has changed a place. */
 function applyReport(core: Core, report: ChildReport): boolean {
   const found = findWaitingParent(core, report.parent);
-  if (found === undefined) return false;
+  if (found === undefined || found.progress.isClosed) return false;
   const { message: parent, progress: before, parents } = found;
   const { queueId, sequence } = report.parent;
   const known = parents.bitsOf(sequence, report.number) ?? ALL_PENDING;

@@ -50,7 +50,9 @@ export interface Parent {
   closedAt?: number;
   /** Whether a reschedule that accepts incomplete work was refused because the parent was closed. */
   resistedForce?: boolean;
-  /** The places that have been reported while the parent was waiting. */
+  /** Whether a report has arrived while the parent was closed. */
+  droppedReport?: boolean;
+  /** The places that have been reported while the parent was waiting and open. */
   readonly places: Places;
   /** The counts from each log index at which they changed, starting with the entry that stored the parent. */
   readonly progress: { readonly index: number; readonly counts: ChildCounts }[];

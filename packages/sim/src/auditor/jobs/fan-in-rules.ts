@@ -52,17 +52,21 @@ export function executeFanIn(
   return done(true);
 }
 
-/** A block for a parent that no longer waits is dropped. */
+/** A block for a parent that is closed or no longer waits is dropped. */
 function receiveBlock(rules: Rules, marks: readonly PlaceMark[], at: Moment): void {
   const address = marks[0]?.place;
   const message = address && messageAt(rules, address);
   const parent = message && waitingParentOf(message);
   if (message === undefined || parent === undefined) return;
+  if (parent.closedAt !== undefined) {
+    parent.droppedReport = true;
+    return;
+  }
   for (const { place, state } of marks) parent.places.raise(place.index, state);
   const counts = parent.places.count(parent.total);
   parent.progress.push({ index: at.index, counts });
   rules.touched.add(message.queue);
-  if (parent.closedAt === undefined && isComplete(counts, parent.allowsFailures))
+  if (isComplete(counts, parent.allowsFailures))
     releaseParent(rules, message, { how: "released", dueAt: at.now }, at);
 }
 

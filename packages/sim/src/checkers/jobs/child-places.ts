@@ -4,7 +4,7 @@
  * - A place is reported as done only if a holder was acknowledged, and as failed only if a holder has ended.
  * - A mark is cleared in the child's group only after the parent's group has applied it, or the parent's queue has
  *   been deleted.
- * - Whenever no group has an unreported block, the counts of each waiting parent equal the audited endings.
+ * - Whenever no group has an unreported block, the counts of each open, waiting parent equal the audited endings.
  * - No unreported block remains at the end of the run.
  *
  * It looks at the first replica that applies each entry. The checker `job-state` compares that replica's counts with
@@ -106,8 +106,8 @@ export class ChildPlaces implements Checker {
 
   #compareCounts(group: number, { rules }: Auditor): void {
     for (const { id: queue, jobs } of rules.queues.values()) {
-      for (const [sequence, { body, total, progress, end }] of jobs.parents) {
-        if (end !== undefined || this.#isDeleted({ group, queue })) continue;
+      for (const [sequence, { body, total, progress, end, closedAt }] of jobs.parents) {
+        if ((end ?? closedAt) !== undefined || this.#isDeleted({ group, queue })) continue;
         const has = describeCounts(progress.at(-1)?.counts);
         const wanted = describeCounts(
           this.#ended.placesOf({ group, queue, sequence }).count(total),

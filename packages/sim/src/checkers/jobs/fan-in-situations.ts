@@ -4,12 +4,7 @@
  */
 import type { Auditor } from "../../auditor/auditor.ts";
 import { BLOCK_PLACES } from "../../auditor/jobs/fan-in-commands.ts";
-import {
-  type Claim,
-  type Ending,
-  isComplete,
-  type Parent,
-} from "../../auditor/jobs/fan-in-model.ts";
+import type { Claim, Ending, Parent } from "../../auditor/jobs/fan-in-model.ts";
 import type { ScanRecord } from "../../auditor/jobs/job-model.ts";
 import type { Message, Queue } from "../../auditor/model.ts";
 import type { GroupAudit } from "../observed-groups.ts";
@@ -67,10 +62,7 @@ const FLOW_SITUATIONS: Readonly<Record<string, Situation>> = {
   "a parent in a partition gets a claimed place": hasParent(
     (parent) => hasClaimedPlace(parent) && parent.queue.id !== parent.queue.publicId,
   ),
-  "a closed parent becomes complete": hasParent(
-    ({ closedAt, progress, allowsFailures }) =>
-      closedAt !== undefined && progress.some(({ counts }) => isComplete(counts, allowsFailures)),
-  ),
+  "a report reaches a closed parent": hasParent(({ droppedReport }) => droppedReport === true),
   "a closed parent refuses to be forced": hasParent(({ resistedForce }) => resistedForce === true),
   "a scan by place cancels a running child": hasPlaceScan(({ leases }) => leases > 0),
   "a scan by place cancels a parent": hasPlaceScan(({ matches }) =>

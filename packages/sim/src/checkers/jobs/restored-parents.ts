@@ -72,13 +72,14 @@ export class RestoredParents {
       const { children: counts, waitsForChildren = false } = view.job ?? {};
       const what = `${parent.body} ${waitsForChildren ? "waits" : "was released"} with ${describeCounts(counts)}`;
       if (counts?.total !== ended.total) return `${what}, but had ${ended.total} places`;
-      if (waitsForChildren === (!isClosed && isComplete(counts, parent.allowsFailures)))
-        return what;
+      if (waitsForChildren === isComplete(counts, parent.allowsFailures)) return what;
       const difference = findPlacesDifference(waiting, machines);
       if (difference !== undefined) return `${what}, but ${difference}`;
+      if (isClosed && describeCounts(counts) !== describeCounts(parent.progress.at(-1)?.counts))
+        return `${what}, but was closed with other counts`;
       const lacksEndings =
         counts.done < ended.done || counts.done + counts.failed < ended.done + ended.failed;
-      if (counts.done > doneMax || (waitsForChildren && lacksEndings))
+      if (counts.done > doneMax || (waitsForChildren && !isClosed && lacksEndings))
         return `${what}, but its children had ended with ${describeCounts(ended)}`;
     }
     return undefined;
