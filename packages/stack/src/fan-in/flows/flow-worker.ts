@@ -119,11 +119,12 @@ export class FlowWorker {
       return;
     }
     if (mishap === "crash") app.after(random.between(1, JOIN_MS), () => this.#crash(app));
-    const sent = await context.attempt(
-      context.send(found, () => this.#join(found, message)),
-      job.flow.cancellation === undefined ? STALE_CODES : CLOSED_CODES,
-    );
-    if (sent === undefined) throw ENDINGS.retry;
+    const sent = await context
+      .send(found, () => this.#join(found, message))
+      .catch((error: unknown) => {
+        context.failed(error, job.flow.cancellation === undefined ? STALE_CODES : CLOSED_CODES);
+        throw ENDINGS.retry;
+      });
     // If the job's place has failed, a parent that allows failures may have been released before the join.
     const mayBeReleased = job.place.parent.allowFailures && job.place.hasFailed;
     if (!mayBeReleased && sent.messageId === found.id && !isRepeat)
