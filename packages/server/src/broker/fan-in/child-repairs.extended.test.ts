@@ -98,7 +98,9 @@ test("a closed parent refuses new children, repeated ones and repairs", async ()
   const { group, queueId } = must(entry, "the queue of the parent");
   const writer = new ByteWriter();
   encodeCloseParents(writer, [{ group, queueId, sequence: sequence(1) }]);
-  await bench.finish(callEngine(engine, group, { kind: "command", command: writer.take() }));
+  await bench.finish(
+    callEngine(engine, group, { kind: "command", command: writer.take(), caller: undefined }),
+  );
   for (const each of [child(1), child(0), child(0, true)])
     await expect(bench.send("q", [each])).rejects.toThrow(/is being cancelled/);
 });
