@@ -17,3 +17,18 @@ export async function forEachInBatches<T>(
     if (count % ITEMS_PER_BATCH === 0) await yieldToEventLoop(host);
   }
 }
+
+/** Divides items by their keys, and keeps their order. Node.js 20 lacks `Map.groupBy`. */
+export function groupBy<Item, Key>(
+  items: readonly Item[],
+  keyOf: (item: Item) => Key,
+): Map<Key, Item[]> {
+  const groups = new Map<Key, Item[]>();
+  for (const item of items) {
+    const key = keyOf(item);
+    const group = groups.get(key);
+    if (group === undefined) groups.set(key, [item]);
+    else group.push(item);
+  }
+  return groups;
+}

@@ -455,3 +455,29 @@ test("a flow with more parents than one command can name is cancelled, in any de
   expect(await bench.cancelFlow(root)).toEqual({ outcome: "cancelled", descendants: 1_206 });
   expect(await bench.stored()).toEqual([]);
 });
+
+test("the reads of a cancellation grow linearly with the depth of a flow", async () => {
+  const depth = 60;
+  const bench = await CancelBench.open();
+  const root = await bench.root(1);
+  let last = await bench.document(root, 0, 1);
+  for (let level = 1; level < depth; level++) {
+    const nested = {
+      ...child("documents", last, 0, { children: 1 }),
+      deduplicationId: `n${level}`,
+    };
+    last = await bench.sendOne("documents", "deep", nested);
+  }
+  let reads = 0;
+  const isRead = readsGroup(bench.groupOf("documents"));
+  const spies = bench.cluster.nodes.map((node) =>
+    intercept(node, (group, request) => {
+      if (isRead(request, group)) reads += 1;
+      return undefined;
+    }),
+  );
+  expect(await bench.cancelFlow(root)).toEqual({ outcome: "cancelled", descendants: depth + 1 });
+  for (const spy of spies) spy.end();
+  expect(reads).toBeLessThan(depth + 20);
+  expect(await bench.stored()).toEqual([]);
+});

@@ -4,7 +4,7 @@
  *
  * Every waiting parent is closed before any of its children is cancelled, so that no failed place releases it. A pass
  * can miss a message that moves between two queues, so nothing counts as finished until two passes in a row have found
- * only parents. The deepest of those are then removed. Each remaining message thus stays reachable from the root, and
+ * only parents. Those are then removed from the bottom. Each remaining message thus stays reachable from the root, and
  * any node can continue a cancellation without knowing anything about the earlier calls.
  */
 import { ByteWriter, type GroupId, must } from "@kqueuey/base";
@@ -20,6 +20,7 @@ import {
   type StoredMessage,
 } from "@kqueuey/queue";
 import { sleep } from "../../host/host-port.ts";
+import { groupBy } from "../batches.ts";
 import type { CallContext } from "../call-context.ts";
 import { unexpectedResult } from "../calls/command-outcomes.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
@@ -134,7 +135,7 @@ class FlowCancellation {
       cleanPasses = isClean ? cleanPasses + 1 : 0;
       if (cleanPasses === CLEAN_PASSES) {
         if (found.length === 0) return true;
-        await this.#removeDeepest(pass);
+        await this.#removeParents(pass);
         cleanPasses = 0;
       }
       if (this.#isOutOfTime) return false;
@@ -214,17 +215,39 @@ class FlowCancellation {
     }
   }
 
-  /** Each range ends with a parent that the passes have seen, so it spares any that has been stored since. */
-  async #removeDeepest({ batches }: Pass): Promise<void> {
-    const depthMax = batches
-      .flatMap(({ queues }) => queues.flatMap(({ holders }) => holders))
-      .reduce((max, { place }) => Math.max(max, this.#depthOf(place)), 0);
-    const isDeepest = (outer: ParentAddress): boolean => this.#depthOf(outer) === depthMax;
-    for (const { parents, queues } of batches) {
-      const filter = [{ kind: "place", parents: parents.filter(isDeepest) }] as const;
-      const targets = queues.filter(({ holders }) => holders.some(({ place }) => isDeepest(place)));
-      await Promise.all(targets.map((queue) => this.#cancelRange(queue, filter)));
+  /**
+   * Removes the parents level by level. A released one may pass its place to an heir or become a dead letter meanwhile,
+   * so the levels above it wait for further passes. A closed one can do neither.
+   */
+  async #removeParents({ batches }: Pass): Promise<void> {
+    const parts = batches.flatMap(({ queues }) => this.#partsOf(queues));
+    let depthMin = 0;
+    for (const [depth, queues] of parts.sort(([one], [other]) => other - one)) {
+      if (depth < depthMin) return;
+      await Promise.all(queues.map((queue) => this.#removeHolders(queue)));
+      if (queues.some(({ holders }) => holders.some(({ parent }) => parent?.isClosed !== true)))
+        depthMin = depth;
     }
+  }
+
+  /** Divides the holders that one batch has found by the depth of their parents. */
+  #partsOf(queues: readonly GroupHolders[]): [depth: number, queues: GroupHolders[]][] {
+    const parts = queues.flatMap((queue) =>
+      [...groupBy(queue.holders, ({ place }) => this.#depthOf(place))].map(([depth, holders]) => ({
+        ...queue,
+        depth,
+        holders,
+      })),
+    );
+    return [...groupBy(parts, ({ depth }) => depth)];
+  }
+
+  /** The range ends with a parent that the passes have seen, so it spares any that has been stored since. */
+  #removeHolders({ holders, ...queue }: GroupHolders): Promise<void> {
+    const first = holders.reduce((min, { sequence }) => Math.min(min, sequence), queue.end);
+    const end = holders.reduce((max, { sequence }) => Math.max(max, sequence + 1), first);
+    const parents = [...new Map(holders.map(({ place }) => [keyOf(place), place])).values()];
+    return this.#cancelRange({ ...queue, holders, first, end }, [{ kind: "place", parents }]);
   }
 
   async #cancelRange(queue: GroupHolders, filter: readonly FilterTerm[]): Promise<void> {

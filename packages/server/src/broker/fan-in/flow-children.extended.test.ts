@@ -257,3 +257,20 @@ test.each([1, 3])("a count has only awaited children, with %i partitions", async
   expect(await bench.call("countChildren", { queue: "failed" })).toMatchObject({ count: 3 });
   expect(await bench.call("countChildren", { queue: "parents" })).toMatchObject({ count: 0 });
 });
+
+test("a deep flow is read in several windows, which together cover each place once", async () => {
+  const [depth, width] = [150, 40];
+  const bench = await open();
+  const root = await bench.parent("parents", width);
+  for (let level = 0, outer = root; level < depth; level++) {
+    await bench.send(
+      "q",
+      Array.from({ length: width - 1 }, (_, at) => childOf(outer, at + 1)),
+    );
+    outer = await nested(bench, outer, 0, width);
+  }
+  expect((await bench.call("redriveChildren", root)).cursor).not.toBe("");
+  const listed = await bench.list({ ...root, maxResults: 1_000 });
+  expect(listed).toHaveLength(depth * width);
+  expect(new Set(listed.map(({ messageId }) => messageId)).size).toBe(depth * width);
+});

@@ -13,6 +13,7 @@ import {
   stateOfPlace,
 } from "@kqueuey/queue";
 import type { InspectQuery, InspectResult } from "@kqueuey/replica";
+import { groupBy } from "../batches.ts";
 import type { CallContext } from "../call-context.ts";
 import { asJobOutcome, unexpectedResult } from "../calls/command-outcomes.ts";
 import { queueNotFound } from "../calls/engine-call.ts";
@@ -149,7 +150,9 @@ export class FlowChildren implements ChildrenApi {
   ): Promise<CountedChildren> {
     const calls = this.#calls;
     const { places, isPartial } = await this.#placesIn(context, queue, selection);
-    const byParent = groupByParent(places);
+    const byParent = [
+      ...groupBy(places, ({ queueId, sequence }) => `${queueId} ${sequence}`).values(),
+    ];
     const awaited = await mapInBatches(byParent.slice(0, COUNTED_PARENTS_MAX), async (own) =>
       unfinishedAmong(own, own[0] && (await readWaitingParent(calls, context, own[0]))),
     );
@@ -240,16 +243,6 @@ export class FlowChildren implements ChildrenApi {
     }
     return { places, isPartial: false };
   }
-}
-
-function groupByParent(places: readonly Place[]): (readonly Place[])[] {
-  const groups = new Map<string, Place[]>();
-  for (const place of places) {
-    const key = `${place.queueId} ${place.sequence}`;
-    if (!groups.has(key)) groups.set(key, []);
-    groups.get(key)?.push(place);
-  }
-  return [...groups.values()];
 }
 
 /** Keeps the places for which their parent still waits. */

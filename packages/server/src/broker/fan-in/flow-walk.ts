@@ -3,9 +3,9 @@
  * for each level from the top: the parent's queue id, its sequence number and the index. Paths sort depth first.
  *
  * One read covers a *window*, which has the places from one path up to another. It goes down level by level, and takes
- * a bounded number of places on each. The window ends at the first place that a level has left out. The cost of
- * a window therefore does not depend on the size of the flow, a path is all that a cursor needs, and all holders of one
- * place are in the same window.
+ * a bounded number of places on each, and drops its last ones if their paths become too large. The window ends at the
+ * first place that it has left out. Its memory therefore does not depend on the size of the flow, a path is all that
+ * a cursor needs, and all holders of one place are in the same window.
  */
 import type { GroupId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
@@ -77,6 +77,9 @@ interface Span {
 /** The pauses between the reads of a level, while a message is on its way to a dead-letter queue. */
 const TRANSIT_PAUSES_MS = [5, 20, 75, 200, 700];
 
+/** The limit for the paths of a window, whose total length would otherwise grow with the square of the depth. */
+const PATH_NUMBERS_MAX = 1_000_000;
+
 /** The part of a walk that one call performs. */
 export class FlowWalk {
   readonly root: FlowParent;
@@ -104,8 +107,11 @@ export class FlowWalk {
   async read(start: Path, size: number): Promise<FlowWindow> {
     const descendants: Descendant[] = [];
     let next: Path | undefined;
-    for (let parents = [this.root]; parents.length > 0; ) {
-      const level = planLevel(parents, start, size);
+    const isInside = (path: Path): boolean => next === undefined || comparePaths(path, next) < 0;
+    let pathNumbers = 0;
+    for (let parents = [this.root]; parents[0] !== undefined; ) {
+      const fitting = Math.ceil(PATH_NUMBERS_MAX / parents[0].prefix.length);
+      const level = planLevel(parents, start, Math.min(size, fitting));
       next = level.next ?? next;
       const holders = await this.#readLevel(level.spans);
       parents = [];
@@ -113,18 +119,22 @@ export class FlowWalk {
         for (const index of indexes) {
           const found = holders.get(keyOf({ index, ...parent.address })) ?? [];
           const path = [...parent.prefix, index];
-          if (found[0] !== undefined) descendants.push({ path, parent, ...found[0] });
+          if (found[0] !== undefined && comparePaths(path, start) >= 0) {
+            descendants.push({ path, parent, ...found[0] });
+            pathNumbers += path.length;
+          }
           parents.push(...found.flatMap((each) => nestedParentOf(each, parent, path)));
         }
       }
+      if (pathNumbers > PATH_NUMBERS_MAX) {
+        const dropped = descendants.sort(byPath).splice(Math.ceil(descendants.length / 2));
+        for (const { path } of dropped) pathNumbers -= path.length;
+        if (dropped[0] !== undefined && isInside(dropped[0].path)) next = dropped[0].path;
+      }
+      parents = parents.filter(({ prefix }) => isInside(prefix));
       parents.sort((one, other) => comparePaths(one.prefix, other.prefix));
     }
-    const isInside = ({ path }: Descendant): boolean =>
-      comparePaths(path, start) >= 0 && (next === undefined || comparePaths(path, next) < 0);
-    return {
-      descendants: descendants.filter(isInside).sort((a, b) => comparePaths(a.path, b.path)),
-      next,
-    };
+    return { descendants: descendants.filter(({ path }) => isInside(path)).sort(byPath), next };
   }
 
   /**
@@ -295,6 +305,10 @@ function keyOf({ queueId, sequence, index }: Place): string {
 
 function startsWith(path: Path, prefix: Path): boolean {
   return prefix.every((number, at) => path[at] === number);
+}
+
+function byPath(one: Descendant, other: Descendant): number {
+  return comparePaths(one.path, other.path);
 }
 
 function comparePaths(one: Path, other: Path): number {
