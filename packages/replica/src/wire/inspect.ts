@@ -75,7 +75,7 @@ const HOLDER_FIELDS = {
     places: [1, { ranges: list(u16, PLACE_RANGE, HOLDER_PARENTS_MAX) }],
     queue: [2, { queueId: QUEUE_ID, before: optional(u48), sources: SOURCES }],
   }),
-  listed: oneOf(["all", "parents"] as const),
+  listed: oneOf(["all", "parents", "with-endings"] as const),
   from: struct<HolderCursor>({ queueId: u48, sequence: u48 }),
 };
 const PEEK_FIELDS = {

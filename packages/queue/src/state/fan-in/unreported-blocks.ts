@@ -10,6 +10,7 @@ import {
   BLOCK_BYTES,
   BLOCK_PLACES,
   markPlace,
+  type PlaceBlock,
   type PlaceState,
 } from "../../format/fan-in/place-block.ts";
 import {
@@ -85,6 +86,16 @@ export class UnreportedBlocks {
       reports.push({ parent, number, bits: bits.slice() });
     }
     return reports;
+  }
+
+  /** Returns copies of the blocks of one parent that overlap the indexes from `from` up to `end`. */
+  blocksOf(parent: ParentAddress, from: number, end: number): PlaceBlock[] {
+    const blocks: PlaceBlock[] = [];
+    for (let number = Math.floor(from / BLOCK_PLACES); number * BLOCK_PLACES < end; number++) {
+      const bits = this.#table.get(keyOf(parent, number))?.bits;
+      if (bits !== undefined) blocks.push({ number, bits: bits.slice() });
+    }
+    return blocks;
   }
 
   /** Sets the bit that says how a holder of the place has ended. */

@@ -12,6 +12,7 @@ import type { StoredMessage } from "../../format/commands/outcome.ts";
 import { NO_SOURCE, type RecordedSource } from "../../format/dead-letters/recorded-source.ts";
 import { type ChildCounts, countsOf } from "../../format/fan-in/child-counts.ts";
 import type { ParentAddress, Place } from "../../format/fan-in/place.ts";
+import type { PlaceBlock } from "../../format/fan-in/place-block.ts";
 import { queueId as asQueueId, type QueueId } from "../../format/ids.ts";
 import type { Core } from "../../state/core.ts";
 import { purposeOf } from "../../state/outbox-messages.ts";
@@ -57,8 +58,8 @@ export interface HolderCursor {
 /** One read. */
 export interface HolderQuery {
   readonly scope: HolderScope;
-  /** With `parents`, the other holders are only counted. */
-  readonly listed: "all" | "parents";
+  /** With `parents`, the other holders are only counted. `with-endings` lists all, and is meant for one range. */
+  readonly listed: "all" | "parents" | "with-endings";
   readonly from: HolderCursor;
 }
 
@@ -103,6 +104,8 @@ export interface HolderPage {
   readonly queues: readonly QueueHolders[];
   /** Undefined once the whole scope has been read. */
   readonly next: HolderCursor | undefined;
+  /** On the last page of a search `with-endings`: how holders have ended whose parent may not know that yet. */
+  readonly endings?: readonly PlaceBlock[];
 }
 
 /** Performs one read. It leaves out a message that only stays until its cancelled lease ends. */
@@ -118,7 +121,12 @@ export function viewHolders(core: Core, query: HolderQuery): HolderPage {
     const sequence = queue && search.visit(queue, queueId === from.queueId ? from.sequence : 1);
     if (sequence !== undefined) return { queues: search.queues, next: { queueId, sequence } };
   }
-  return { queues: search.queues, next: undefined };
+  const last = { queues: search.queues, next: undefined };
+  if (scope.kind === "queue" || query.listed !== "with-endings") return last;
+  const endings = scope.ranges.flatMap((each) =>
+    core.unreported.blocksOf(each, each.from, each.end),
+  );
+  return { endings, ...last };
 }
 
 /** The progress of one read. */
@@ -174,7 +182,7 @@ class HolderSearch {
     found.end = sequence + 1;
     if (job.children === undefined) found.plain += 1;
     if (page.state(position) === STATE.outbox) found.moving += 1;
-    const listsAll = this.#query.listed === "all";
+    const listsAll = this.#query.listed !== "parents";
     if (job.children === undefined && !listsAll) return;
     const holder = viewHolder(this.#core, page, position, listsAll);
     found.holders.push(holder);

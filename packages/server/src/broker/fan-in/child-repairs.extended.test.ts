@@ -2,7 +2,7 @@
 import { ByteWriter, must } from "@kqueuey/base";
 import { formatBatchKey, NO_MESSAGE_ID } from "@kqueuey/contract";
 import { COMMAND, encodeCloseParents, sequence } from "@kqueuey/queue";
-import { METADATA_GROUP } from "@kqueuey/replica";
+import { type EngineReply, METADATA_GROUP } from "@kqueuey/replica";
 import { describe, expect, test } from "vitest";
 import { JobBench } from "../../../test/job-bench.ts";
 import { FIFO, intercept, message } from "../../../test/partition-bench.ts";
@@ -23,7 +23,20 @@ async function open(options: ConstructorParameters<typeof JobBench>[0] = { nodes
     bench.settle();
   };
   const counts = async (): Promise<unknown> => (await bench.explain("parents", id)).job?.children;
-  return { bench, child, failNext, counts };
+  /** Replies to every report in place of the parent's group, and returns the function that ends this. */
+  const divertReports = (reply: "held" | EngineReply): (() => void) => {
+    const spies = bench.cluster.nodes.map((node) =>
+      intercept(node, (_, request) =>
+        request.kind === "command" && request.command[0] === COMMAND.reportChildren
+          ? reply
+          : undefined,
+      ),
+    );
+    return () => {
+      for (const spy of spies) spy.end();
+    };
+  };
+  return { bench, child, failNext, counts, divertReports };
 }
 
 test("the attempts of one repair store one copy, even if that has already failed again", async () => {
@@ -72,22 +85,51 @@ test("a done child is skipped in any queue, and the rest of its batch is stored"
 });
 
 test("a cancelled child whose place is still pending does not replace a newer message in its slot", async () => {
-  const { bench, child, counts } = await open();
+  const { bench, child, counts, divertReports } = await open();
   const inSlot = child(0, false, { slot: "s" });
   const [sent] = await bench.send("q", [inSlot]);
-  const withheld = bench.cluster.nodes.map((node) =>
-    intercept(node, (_, request) =>
-      request.kind === "command" && request.command[0] === COMMAND.reportChildren
-        ? "held"
-        : undefined,
-    ),
-  );
+  const endDelay = divertReports("held");
   await bench.cancel("q", must(sent, "a result").messageId);
   await bench.sendOne("q", "newer", { job: { slot: "s" } });
   expect(await counts()).toMatchObject({ failed: 0 });
   expect(await bench.send("q", [inSlot])).toMatchObject([{ unrepaired: [0] }]);
-  for (const each of withheld) each.end();
+  endDelay();
   expect(await bench.texts("q")).toEqual(["newer"]);
+});
+
+describe("before the parent has the report of an ending", () => {
+  test("a repair sends a child that has failed, and skips one that is done", async () => {
+    const { bench, child, failNext, counts, divertReports } = await open();
+    await bench.send("q", [child(0), child(1)]);
+    divertReports("held");
+    await failNext();
+    await bench.drain("q");
+    expect(await counts()).toMatchObject({ done: 0, failed: 0 });
+    await bench.send("q", [child(0, true), child(1, true)]);
+    expect(await bench.texts("q")).toEqual(["child 0"]);
+  });
+
+  test("neither a repeat nor a repair runs a failed place again that has since become done", async () => {
+    const { bench, child, failNext, counts, divertReports } = await open();
+    await bench.send("q", [child(0)]);
+    await failNext();
+    await bench.send("q", [child(0, true)]);
+    divertReports("held");
+    await bench.drain("q");
+    expect(await counts()).toMatchObject({ done: 0, failed: 1 });
+    await bench.send("q", [child(0)]);
+    await bench.send("q", [child(0, true)]);
+    expect(await bench.texts("q")).toEqual([]);
+  });
+});
+
+test("a repair fails if the report of a child has been lost", async () => {
+  const { bench, child, divertReports } = await open();
+  await bench.send("q", [child(0)]);
+  divertReports({ kind: "outcome", outcome: { kind: "done", changed: true, replayed: false } });
+  await bench.drain("q");
+  bench.settle();
+  await expect(bench.send("q", [child(0, true)])).rejects.toThrow(/0 was not repaired.*lost/);
 });
 
 test("a closed parent refuses new children, repeated ones and repairs", async () => {

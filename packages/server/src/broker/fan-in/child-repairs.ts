@@ -4,7 +4,7 @@
  *
  * - A child whose place is done is skipped.
  * - A child whose place is pending keeps its key, which drops it if it was stored before. A repair skips it if the
- *   place has a holder, because the queue may have forgotten the key.
+ *   place has a holder, because the queue may have forgotten the key. A repair also sees the unreported endings.
  * - A child whose place has failed is skipped if the place has a holder. Otherwise its key gets a suffix, which is
  *   fixed for a repeat and belongs to the call for a repair. A repeat under `allowFailures` and a nested parent keep
  *   their keys, which are free only after a cancellation or a purge.
@@ -32,7 +32,8 @@ import { asSentAgain, hasSlot } from "../messages/job-options.ts";
 import type { NewMessage, SendResult } from "../new-message.ts";
 import type { Sender } from "../send/sender.ts";
 import type { ParentLookups } from "./parent-lookups.ts";
-import { PlaceSurveys, surveyPlaces } from "./place-surveys.ts";
+import { unavailableError } from "./place-holders.ts";
+import { type PlaceSurvey, PlaceSurveys, surveyPlaces } from "./place-surveys.ts";
 import type { WaitingParent } from "./waiting-parent.ts";
 
 /** One attempt of a send call. */
@@ -56,7 +57,7 @@ interface Child {
 interface Plan {
   readonly message: NewMessage;
   readonly isSkipped?: true;
-  /** Set if the child's place has failed and has no holder, and says whether its key may be in use already. */
+  /** Set if the child's place is known to have no holder, and says whether its key may be in use already. */
   readonly resend?: "new-key" | "reused-key";
 }
 
@@ -116,8 +117,7 @@ async function planChild(child: Child, surveys: PlaceSurveys, callSuffix: string
     return isNested && !isRepair ? { message } : { message, isSkipped: true };
   }
   const again = asSentAgain(message);
-  if (!survey.hasFailed(index)) return { message: again };
-  if (isNested || (places.allowFailures && !isRepair))
+  if (isNested || !survey.hasFailed(index) || (places.allowFailures && !isRepair))
     return { message: again, resend: "reused-key" };
   return isRepair
     ? { message: withKeySuffix(again, callSuffix), resend: "new-key" }
@@ -186,8 +186,10 @@ async function withUnrepaired(
   // A retry does not always report its duplicates.
   const mayBeDropped = sent.duplicate === true || mayBeRetry(context);
   const isInDoubt = isSlotOccupied || (plan.resend === "reused-key" && mayBeDropped);
-  const isUnrepaired = isInDoubt && (await surveys.of(parent.address)).lacksHolder(index);
-  if (isUnrepaired && isRepair) return { ok: false, error: repairError(index, isSlotOccupied) };
+  const survey = isInDoubt ? await surveys.of(parent.address) : undefined;
+  const isUnrepaired = survey?.lacksHolder(index) === true;
+  if (isUnrepaired && isRepair)
+    return { ok: false, error: repairError(survey, index, isSlotOccupied) };
   const added = index === parent.sentTotal - 1 ? await findUnrepairedAdditions(send, parent) : [];
   const unrepaired = isUnrepaired ? [index, ...added] : added;
   return unrepaired.length === 0 ? sent : { unrepaired, ...sent };
@@ -205,9 +207,13 @@ async function findUnrepairedAdditions(
   return failed.filter((index) => survey.lacksHolder(index));
 }
 
-function repairError(index: number, isSlotOccupied: boolean): KQueueyError {
+function repairError(survey: PlaceSurvey, index: number, isSlotOccupied: boolean): KQueueyError {
+  if (survey.unavailable.length > 0) return unavailableError(survey.unavailable);
+  const remembered = survey.hasFailed(index)
+    ? "its key belongs to a nested parent that has failed: redrive that parent, or use another key"
+    : "its key is still remembered, but its message is gone, and a recovery may have lost its report: cancel the parent, or reschedule it and accept incomplete work";
   const reason = isSlotOccupied
     ? "its slot has a newer message: repeat the repair when that has ended"
-    : "its key belongs to a nested parent that has failed: redrive that parent, or use another key";
+    : remembered;
   return errorWithReason("place-unrepaired", `child ${index} was not repaired, because ${reason}`);
 }

@@ -10,6 +10,7 @@ import {
   firstLevelWith,
   HOLDER_PARENTS_MAX,
   type HolderCursor,
+  type HolderPage,
   type HolderQuery,
   type ParentAddress,
   type PlaceHolder,
@@ -41,12 +42,15 @@ export interface GroupHolders extends QueueHolders {
   readonly group: GroupId;
 }
 
+type Endings = NonNullable<HolderPage["endings"]>;
+
 /** The result of `findHolders`. */
 export interface FoundHolders {
   /** It has every change that was committed before the search. */
   readonly catalogue: QueueMachine;
   /** The queues and partitions that have holders. Each appears once. */
   readonly queues: readonly GroupHolders[];
+  readonly endings: Endings;
   /** The Raft groups whose holders are missing. */
   readonly unavailable: readonly GroupId[];
 }
@@ -80,7 +84,8 @@ export async function findHolders(
   );
   return {
     catalogue,
-    queues: found.flatMap((queues) => queues ?? []),
+    queues: found.flatMap((each) => each?.queues ?? []),
+    endings: found.flatMap((each) => each?.endings ?? []),
     unavailable: groups.filter((_, at) => found[at] === undefined),
   };
 }
@@ -125,10 +130,11 @@ async function searchGroup(
   context: CallContext,
   group: GroupId,
   search: HolderSearch & { readonly ranges: readonly PlaceRange[] },
-): Promise<GroupHolders[] | undefined> {
+): Promise<Pick<FoundHolders, "queues" | "endings"> | undefined> {
   const { ranges, listed, timeoutMs = READ_TIMEOUT_MS } = search;
   if (search.skipped?.includes(group) === true) return undefined;
   const queues = new Map<number, GroupHolders>();
+  let endings: Endings = [];
   for (let at = 0; at < ranges.length; at += HOLDER_PARENTS_MAX) {
     const scope = { kind: "places", ranges: ranges.slice(at, at + HOLDER_PARENTS_MAX) } as const;
     for (let from: HolderCursor | undefined = FIRST_HOLDER; from !== undefined; ) {
@@ -144,10 +150,11 @@ async function searchGroup(
         if (known === undefined) queues.set(part.queueId, { group, ...part });
         else addTo(known, part);
       }
+      endings = endings.concat(page.endings ?? []);
       from = page.next;
     }
   }
-  return [...queues.values()];
+  return { queues: [...queues.values()], endings };
 }
 
 function addTo(known: QueueHolders, part: QueueHolders): void {

@@ -1,5 +1,15 @@
 /** Finds out which places of a waiting parent are unfinished and have no holder that can still run. */
-import { type ParentAddress, PLACE, type PlaceRange, stateOfPlace } from "@kqueuey/queue";
+import type { GroupId } from "@kqueuey/base";
+import {
+  BLOCK_PLACES,
+  type ParentAddress,
+  PLACE,
+  type PlaceHolder,
+  type PlaceRange,
+  type PlaceState,
+  placeState,
+  stateOfPlace,
+} from "@kqueuey/queue";
 import type { CallContext } from "../call-context.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
 import { findHolders } from "./place-holders.ts";
@@ -10,6 +20,8 @@ export interface PlaceSurvey {
   hasFailed(index: number): boolean;
   /** Whether the place is not done, and no message was found that could make it done without a redrive. */
   lacksHolder(index: number): boolean;
+  /** The Raft groups whose holders and endings are missing. */
+  readonly unavailable: readonly GroupId[];
 }
 
 /** Surveys each parent at most once, and only between the lowest and the highest index that one batch names. */
@@ -42,23 +54,38 @@ export class PlaceSurveys {
   }
 }
 
-/** The states are read second, so that they can include the holders that have ended before the search. */
+/**
+ * The ending of a holder stays in its Raft group until the parent has it. The parent is read last, so the survey
+ * includes every ending before the search, however late the reports are.
+ */
 export async function surveyPlaces(
   calls: QueueCalls,
   context: CallContext,
   range: ParentAddress & Partial<PlaceRange>,
 ): Promise<PlaceSurvey> {
-  const { queues } = await findHolders(calls, context, { parents: [range], listed: "all" });
+  const search = { parents: [range], listed: "with-endings" } as const;
+  const { queues, endings, unavailable } = await findHolders(calls, context, search);
   const held = new Set(
     queues
       .flatMap(({ holders }) => holders)
-      .filter(({ source, isDying }) => source.kind !== "queue" && isDying !== true)
+      .filter(isLive)
       .map(({ place }) => place.index),
   );
   const places = (await readWaitingParent(calls, context, range))?.places;
-  const stateOf = (index: number) => (places ? stateOfPlace(places, index) : PLACE.done);
+  const shows = (state: PlaceState, index: number): boolean =>
+    (places ? stateOfPlace(places, index) : PLACE.done) === state ||
+    endings.some(
+      ({ number, bits }) =>
+        number === Math.floor(index / BLOCK_PLACES) && placeState(bits, index) === state,
+    );
   return {
-    hasFailed: (index) => stateOf(index) === PLACE.failed,
-    lacksHolder: (index) => stateOf(index) !== PLACE.done && !held.has(index),
+    hasFailed: (index) => shows(PLACE.failed, index) && !shows(PLACE.done, index),
+    lacksHolder: (index) => !shows(PLACE.done, index) && !held.has(index),
+    unavailable,
   };
+}
+
+/** A dead letter that is being redriven keeps its source until it has left the outbox. */
+function isLive({ state, source, isDying }: PlaceHolder): boolean {
+  return state === "moving" ? isDying !== true : source.kind !== "queue";
 }
