@@ -4,12 +4,14 @@
  * `AsyncLocalStorage` state of that other job, such as its tenant or its database transaction.
  */
 import { AsyncResource } from "node:async_hooks";
+import { leaveScope } from "./child-scope.ts";
 
 const RESOURCE_TYPE = "KQueueyWorker";
 
 /** The asynchronous context of the code that created this object. */
 export class CallerContext {
-  readonly #resource = new AsyncResource(RESOURCE_TYPE);
+  /** The handler of a child may start a worker, whose jobs have nothing to do with that child's parent. */
+  readonly #resource = leaveScope(() => new AsyncResource(RESOURCE_TYPE));
 
   /** Calls `callback` in a copy of the context. Its changes to the context are not visible to later calls. */
   run<A, B, Result>(callback: (a: A, b: B) => Result, a: A, b: B): Result {

@@ -1,8 +1,8 @@
 /**
  * Lets the client find out that the handler of a child sends a new parent, which must then join the child's own parent.
  *
- * The storage is shared by all clients, because a handler may send with another client than its worker's. Node.js
- * tracks promises for it only after its first use, so programs without children pay nothing.
+ * The storage is shared by all clients and all copies of this package, because a handler may send with another client
+ * than its worker's. Node.js tracks promises for it only after its first use, so programs without children pay nothing.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
 import { isPromiseLike } from "./promise-like.ts";
@@ -12,7 +12,7 @@ interface Call {
   readonly hasEnded: boolean;
 }
 
-/** What the code of a child's handler knows about its job. */
+/** What the code of a child's handler knows about its job. Other releases of this package read these properties too. */
 interface ChildScope {
   readonly call: Call;
   /** Undefined in a batch handler, which has several jobs. */
@@ -21,19 +21,26 @@ interface ChildScope {
   readonly awaited: Set<Promise<unknown>>;
 }
 
-const storage = new AsyncLocalStorage<ChildScope | undefined>();
+const STORAGE = Symbol.for("@kqueuey/client/childScope");
+const storage: AsyncLocalStorage<ChildScope | undefined> =
+  Reflect.get(globalThis, STORAGE) ?? new AsyncLocalStorage();
+Reflect.defineProperty(globalThis, STORAGE, { value: storage });
 
 /**
  * Calls `handler`, which processes a child, and returns its result. If the handler returns while it is still sending a
  * parent, the result waits for that call and fails with it. The outer parent could otherwise run too early.
+ *
+ * The scope ends only if the handler succeeds. A failed `Promise.all` leaves its other tasks running, and their parents
+ * must not become independent ones, which would survive the cancellation of the flow and be sent again by a retry.
  */
-export function runInChildScope(
-  { call, job }: Omit<ChildScope, "awaited">,
-  handler: () => unknown,
-): unknown {
+export function runInChildScope(job: ChildScope["job"], handler: () => unknown): unknown {
+  const call = { hasEnded: false };
   const awaited = new Set<Promise<unknown>>();
-  const finish = (value: unknown): unknown =>
-    awaited.size === 0 ? value : Promise.all(awaited).then(() => finish(value));
+  const finish = (value: unknown): unknown => {
+    if (awaited.size > 0) return Promise.all(awaited).then(() => finish(value));
+    call.hasEnded = true;
+    return value;
+  };
   return storage.run({ call, job, awaited }, () => {
     const result = handler();
     return isPromiseLike(result) ? Promise.resolve(result).then(finish) : finish(result);

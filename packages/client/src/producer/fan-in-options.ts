@@ -32,7 +32,7 @@ const isChildCount = integerInRange(JOB_LIMITS.children);
 export const FAN_IN_OPTIONS: RulesOf<FanInOptions> = {
   children: (value) =>
     Array.isArray(value)
-      ? "a number: send the messages themselves with fanOut, in one call for each parent or nested parent"
+      ? "a number: send the messages themselves with fanOut, which the handler of a child can call too"
       : isChildCount(value),
   allowFailures: oneOf(true, false),
   parent: (value) => (isRecord(value) ? undefined : "an object with queue, id and index"),

@@ -1,6 +1,7 @@
 /** Tests the parents that the handler of a child sends, against the real engine in this process. */
 import { describe, expect, onTestFinished, test } from "vitest";
 import { POSITIVE } from "../../test/job-cluster.ts";
+import { currentChildScope } from "../async/child-scope.ts";
 import { noop } from "../async/noop.ts";
 import type { FanInOptions, Message } from "../index.ts";
 import { type StartTestClusterOptions, startTestCluster } from "../testing/index.ts";
@@ -161,6 +162,64 @@ test("a call that outlasts a handler which has thrown never sends an independent
   });
   await flow.runs();
   expect(await flow.fanOut()).not.toHaveProperty("duplicate");
+});
+
+describe("code that a handler has started", () => {
+  /** Runs a handler that leaves a task behind, and returns the outcome of the call that the task makes afterwards. */
+  async function outcomeAfter(end: (flow: Flow, id: string) => unknown): Promise<string> {
+    const flow = await startFlow();
+    const { messageId } = await flow.collect();
+    const outcomes: Promise<string>[] = [];
+    let resume = noop;
+    flow.work(() => {
+      const resumed = new Promise<void>((resolve) => {
+        resume = resolve;
+      });
+      outcomes.push(resumed.then(() => flow.fanOut()).then(() => "sent", String));
+      return end(flow, messageId);
+    });
+    await flow.runs();
+    resume();
+    await flow.runs();
+    return (await Promise.all(outcomes)).join();
+  }
+
+  test("sends no parent for a cancelled flow after the handler has thrown, as Promise.all allows", async () => {
+    const outcome = await outcomeAfter(async ({ client, fanOut }, id) => {
+      await client.queue("collections").cancel(id, { descendants: true });
+      await fanOut("first");
+    });
+    expect(outcome).toContain("the job that sends this parent");
+  });
+
+  test("sends an independent parent after the handler has returned", async () => {
+    expect(await outcomeAfter(noop)).toBe("sent");
+  });
+
+  test("does not join if it is the handler of another worker", async () => {
+    const flow = await startFlow();
+    await flow.client.ensureQueue("others");
+    await flow.client.queue("others").send("unrelated");
+    await flow.collect();
+    flow.work(
+      () => new Promise((end) => flow.client.queue("others").work(() => flow.fanOut().then(end))),
+    );
+    expect(await flow.runs()).toEqual([{ total: 1, chunks: 0, documents: 0 }]);
+  });
+
+  test("finds the job through another copy of this package", async () => {
+    const flow = await startFlow();
+    const url = new URL("../async/child-scope.ts?copy", import.meta.url);
+    const copy: { currentChildScope: typeof currentChildScope } = await import(url.href);
+    expect(copy.currentChildScope).not.toBe(currentChildScope);
+    let isInScope = false;
+    await flow.collect();
+    flow.work((_, job) => {
+      isInScope = copy.currentChildScope()?.job === job;
+    });
+    await flow.runs();
+    expect(isInScope).toBe(true);
+  });
 });
 
 describe("the option joins", () => {

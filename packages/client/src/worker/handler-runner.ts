@@ -175,7 +175,7 @@ export class HandlerRunner {
   };
 
   readonly #callChildHandler = (message: Message, running: ActiveHandler): unknown =>
-    runInChildScope({ call: running, job: message }, () => this.#handler(message, running));
+    runInChildScope(message, () => this.#handler(message, running));
 
   /** Returns a message that no call has got to the queue without counting the receive, unless it is already settled. */
   skip(running: ActiveHandler): void {

@@ -160,9 +160,7 @@ export class BatchCall {
     const messages = this.members.map(({ message }) => message);
     const plain = (): unknown => handler(messages, this.#marks);
     const hasChild = messages.some(({ hasParent }) => hasParent);
-    const call = hasChild
-      ? (): unknown => runInChildScope({ call: this, job: undefined }, plain)
-      : plain;
+    const call = hasChild ? (): unknown => runInChildScope(undefined, plain) : plain;
     const { tracing, queue } = this.#deps;
     return tracing === undefined ? call() : tracing.batch(queue, messages, this, call);
   };
