@@ -5,6 +5,7 @@ import type {
   DueTime,
   KeyTarget,
   MessageTarget,
+  QueueHandle,
   RescheduleOutcome,
 } from "@kqueuey/client";
 import { cancelCountingDescendants } from "@kqueuey/client/internal";
@@ -83,13 +84,13 @@ export function addMessageCancel(parent: Command, context: CliContext): void {
         );
         return report(context, options, { queue, target, ...flow });
       }
-      const parentId = json
-        ? undefined
-        : await findUnfinishedParent(context, client, queue, target);
-      const outcome = await client.queue(queue).cancel(target, { running, signal });
+      const handle = client.queue(queue);
+      // Only a search finds a message by its key, and that would delay the cancellation by seconds in a large queue.
       const note =
-        parentId &&
-        `its children keep running; to cancel them too: kqueuey message cancel ${queue} ${parentId} --descendants\n`;
+        !json && typeof target === "string" && (await isUnfinishedParent(context, handle, target))
+          ? `its children keep running; to cancel them too: kqueuey message cancel ${queue} ${target} --descendants\n`
+          : undefined;
+      const outcome = await handle.cancel(target, { running, signal });
       report(context, options, { queue, target, outcome, note });
     });
   });
@@ -148,29 +149,14 @@ async function expandTarget(
   return typeof target === "string" ? await expandId(client, queue, target, signal) : target;
 }
 
-/** Returns the id of the target if it is an unfinished parent. A failure of this read does not prevent the change. */
-function findUnfinishedParent(
+/** A failure of this read does not prevent the change. */
+async function isUnfinishedParent(
   context: CliContext,
-  client: ClusterClient,
-  queue: string,
-  target: MessageTarget | KeyTarget,
-): Promise<string | undefined> {
-  return tryRead(context, async (call) => {
-    if (typeof target === "string") {
-      const { status, children } = await client.queue(queue).result(target, call);
-      const isUnfinished = children !== undefined && children.done < children.total;
-      return status === "waiting" && isUnfinished ? target : undefined;
-    }
-    // A parent never has a slot.
-    if ("slot" in target) return undefined;
-    const { matches } = await client.findMessages(target.key, {
-      by: "key",
-      queues: [queue],
-      ...call,
-    });
-    return matches.find(({ message }) => message.job?.childrenUnchangedMs !== undefined)?.message
-      .id;
-  });
+  queue: Pick<QueueHandle, "result">,
+  id: string,
+): Promise<boolean> {
+  const { status, children } = (await tryRead(context, (call) => queue.result(id, call))) ?? {};
+  return status === "waiting" && children !== undefined && children.done < children.total;
 }
 
 function dueTimeOf({ delay, at }: Options): DueTime {

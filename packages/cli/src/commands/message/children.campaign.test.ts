@@ -118,26 +118,18 @@ test.each(["id", "key"])("cancel --descendants by %s removes the whole flow", as
   expect(await cancel()).toMatchObject({ code: 5, out: expect.stringMatching(/^nothing changed/) });
 });
 
-test.each(["id", "key"])(
-  "a plain cancel by %s names the command that stops the remaining children",
-  async (by) => {
-    const { run, own, id } = await setUpFlow();
-    const { out } = await run(
-      "message",
-      "cancel",
-      "books",
-      ...(by === "id" ? [id] : ["--key", "book"]),
-    );
-    const next = `message cancel books ${id} --descendants`;
-    expect(out).toContain(`its children keep running; to cancel them too: kqueuey ${next}\n`);
-    expect(await sizesOf(own)).toEqual([0, 1, 1, 1, 1]);
-    expect(await run(...next.split(" "))).toMatchObject({
-      code: 0,
-      out: expect.stringContaining("cancelled 4 descendants of"),
-    });
-    expect(await sizesOf(own)).toEqual([0, 0, 0, 0, 0]);
-  },
-);
+test("a plain cancel by id names the command that stops the remaining children", async () => {
+  const { run, own, id } = await setUpFlow();
+  const { out } = await run("message", "cancel", "books", id);
+  const next = `message cancel books ${id} --descendants`;
+  expect(out).toContain(`its children keep running; to cancel them too: kqueuey ${next}\n`);
+  expect(await sizesOf(own)).toEqual([0, 1, 1, 1, 1]);
+  expect(await run(...next.split(" "))).toMatchObject({
+    code: 0,
+    out: expect.stringContaining("cancelled 4 descendants of"),
+  });
+  expect(await sizesOf(own)).toEqual([0, 0, 0, 0, 0]);
+});
 
 test("a deletion counts the children that it removes, and names their parent and the repair", async () => {
   const { run, own, id, letter } = await setUpFlow(DECLINING);
