@@ -17,7 +17,7 @@ export {
 export { type ClusterReader, readSubscriptions } from "./admin/cluster-reader.ts";
 export { groupByReason, type ReasonGroup } from "./admin/failure-reasons.ts";
 export { cancelWholeFlow } from "./admin/flow-cancellation.ts";
-export { describeLeftMessages } from "./admin/left-messages.ts";
+export { describeLeftMessages, sumLeftMessages } from "./admin/left-messages.ts";
 export {
   type Amount,
   describeRemoval,

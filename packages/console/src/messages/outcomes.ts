@@ -1,6 +1,6 @@
 /** Explains why a request to cancel, reschedule or redrive a message had no effect. */
 
-import { describeLeftMessages } from "@kqueuey/client/shared";
+import { describeLeftMessages, sumLeftMessages } from "@kqueuey/client/shared";
 import type { LeftMessages } from "@kqueuey/contract";
 
 const REASONS: ReadonlyMap<string, string> = new Map([
@@ -21,10 +21,7 @@ export function whyUnchanged(outcome: string): string | undefined {
 
 /** Says what a redrive or a purge has left, with one sentence for each reason. Returns "" if it has left nothing. */
 export function describeLeft(left: readonly LeftMessages[]): string {
-  const counts = new Map<string, number>();
-  for (const { reason, count } of left)
-    counts.set(reason, (counts.get(reason) ?? 0) + Number(count));
-  return [...counts]
-    .map(([reason, count]) => `It left ${describeLeftMessages({ reason, count })}.`)
+  return sumLeftMessages(left)
+    .map((each) => `It left ${describeLeftMessages(each)}.`)
     .join(" ");
 }
