@@ -3,7 +3,7 @@ import { describeRemoval, type Removal } from "@kqueuey/client/shared";
 import { type ReactNode, useCallback, useState } from "react";
 import { REFRESH_MS, usePolling } from "../api/live.ts";
 import { readerOf } from "../api/reader.ts";
-import { useChildWarning } from "../messages/child-warning.ts";
+import { useChildWarning } from "./child-warning.ts";
 import { Confirm } from "./confirm.tsx";
 import { ConfirmByName } from "./confirm-by-name.tsx";
 

@@ -1,9 +1,9 @@
 /** The button and the confirmation that purge the dead letters of the list. */
 import { describeChildrenAmong } from "@kqueuey/client/shared";
 import { type ReactNode, useMemo, useState } from "react";
+import { useChildWarning } from "../../components/child-warning.ts";
 import { ConfirmByName } from "../../components/confirm-by-name.tsx";
 import type { BulkControls } from "../../messages/bulk-change.ts";
-import { useChildWarning } from "../../messages/child-warning.ts";
 import { plural } from "../../text/format.ts";
 import { describeSources, type LetterScope } from "./letter-scope.ts";
 
