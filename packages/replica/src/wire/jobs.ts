@@ -28,6 +28,7 @@ import {
   sequence,
 } from "@kqueuey/queue";
 import { QUEUE_ID } from "./field-codecs.ts";
+import { PLACE_STATES } from "./place-states.ts";
 
 /** A schedule. Its definition is sent in the encoding of the Raft log. */
 export const SCHEDULE: Codec<ScheduleView> = mapped(
@@ -67,7 +68,7 @@ const PARENT_PLACES = struct<ParentPlaces>({
   isClosed: bool,
   allowFailures: bool,
   sentTotal: u32,
-  states: copied(blob),
+  states: PLACE_STATES,
 });
 const RESULT_FIELDS = struct<
   Omit<ResultView, "status" | "owner" | "children" | "waitingAt" | "places">
