@@ -29,7 +29,13 @@ import {
 } from "./directories.ts";
 import { EMPTY_QUEUE, sealingKeyOf, writeAccessKeys } from "./features/access-keys.ts";
 import { BULK_BODY, BULK_COUNT, OUTAGE_MS } from "./features/backlogs.ts";
-import { AGEING_FEATURES, BULK_FEATURES, FEATURES, writeFeatures } from "./features/catalogue.ts";
+import {
+  AGEING_FEATURES,
+  BULK_FEATURES,
+  FEATURES,
+  FURTHER_FEATURES,
+  writeFeatures,
+} from "./features/catalogue.ts";
 import { DAY_MS, RECORDED_AT_MS } from "./features/feature.ts";
 import { UNIQUE_JOBS } from "./features/jobs.ts";
 import { createTarget, sendFollowUps, TARGET_QUEUE, takeChild } from "./features/transit.ts";
@@ -115,8 +121,8 @@ async function recordFeatures(): Promise<void> {
 async function recordAged(): Promise<void> {
   const aged = await writeFeatures(connection, "aged", AGEING_FEATURES);
   await compactAndArchive();
-  const bulk = await writeFeatures(connection, "saved", BULK_FEATURES);
-  await recordCheckpoint([...aged, ...bulk], AGEING_FEATURES);
+  const saved = await writeFeatures(connection, "saved", { ...FURTHER_FEATURES, ...BULK_FEATURES });
+  await recordCheckpoint([...aged, ...saved], { ...AGEING_FEATURES, ...FURTHER_FEATURES });
 }
 
 /** Records a checkpoint with the `saved` instances and a log with `logged`, and then a backup and its restore. */

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { listAt, textAt } from "../../harness/rpc.ts";
 import { DETACHED_SEGMENT, PAGE_RUNS, POSTPONEMENTS } from "./backlogs.ts";
 import { BATCH_KEY, MESSAGE_KEYS, storedBatch } from "./batches.ts";
-import { NESTED_PARENTS, WAITING_PARENT } from "./fan-in.ts";
+import { CLAIMED_PLACE, CLOSED_PARENT, NESTED_PARENTS, WAITING_PARENT } from "./fan-in.ts";
 import type { Connection, Feature } from "./feature.ts";
 import { CHANGED_JOBS, FOLLOW_UPS, HISTORY, PARTITIONED_JOBS, UNIQUE_JOBS } from "./jobs.ts";
 import { EVERY_RUN, KEPT_COPY, NO_RETENTION } from "./kept.ts";
@@ -78,10 +78,13 @@ export const FEATURES: Features = {
   "every-run": EVERY_RUN,
 };
 
+/** Further features for a checkpoint and the log. The recording of `FEATURES` has no room, so `aged` holds them. */
+export const FURTHER_FEATURES: Features = { "claimed-place": CLAIMED_PLACE, closed: CLOSED_PARENT };
+
 /** The features that fill a WAL segment. That causes a checkpoint, so they cannot be recorded in the log. */
 export const BULK_FEATURES: Features = { detached: DETACHED_SEGMENT };
 
-const ALL_FEATURES: Features = { ...FEATURES, ...BULK_FEATURES };
+const ALL_FEATURES: Features = { ...FEATURES, ...FURTHER_FEATURES, ...BULK_FEATURES };
 
 /** Writes an instance of each feature, and returns the records that `checkFeatures` needs. */
 export async function writeFeatures(

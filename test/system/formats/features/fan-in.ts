@@ -1,8 +1,11 @@
 /** Defines the parents and children that the fixtures hold from feature level 10. */
 import assert from "node:assert/strict";
 import type { QueueHandle } from "@kqueuey/client";
+import { call } from "../../harness/rpc.ts";
 import { until } from "../../harness/until.ts";
 import { DAY_MS, drain, type Feature, takeOne, textsOf } from "./feature.ts";
+
+const JOINED = { body: "joined", key: "joined", children: 1 };
 
 /** A parent with a done child, a dead letter, a place that a follow-up message has inherited, and a pending child. */
 export const WAITING_PARENT: Feature = {
@@ -64,6 +67,65 @@ export const NESTED_PARENTS: Feature = {
     const [outer] = await drain(queue, 1);
     assert.deepEqual([leaf.text, outer?.text], ["leaf", "outer"]);
     assert.deepEqual(outer?.children?.failedIndexes, [1]);
+  },
+};
+
+/** A parent with a place that its child has claimed, which is stored from feature level 11. The child will be retried. */
+export const CLAIMED_PLACE: Feature = {
+  async write({ client, name }) {
+    await client.createQueue(name);
+    const queue = client.queue(name);
+    const { messageId } = await client.fanOut({
+      parent: { queue, body: "outer", key: "outer" },
+      children: [{ queue, body: "child" }],
+    });
+    const child = await takeOne(queue);
+    const joined = await queue.send({ ...JOINED, joins: child });
+    await child.release({ delayMs: 0 });
+    return [messageId, joined.messageId];
+  },
+
+  async check({ client, name, notes: [outerId = "", id = ""] }) {
+    const queue = client.queue(name);
+    const child = await takeOne(queue);
+    // The retry must find both the claim and the private key.
+    assert.equal((await queue.send({ ...JOINED, joins: child })).messageId, id);
+    await child.ack();
+    await untilCounted(queue, outerId, 1);
+    const counts = { total: 2, done: 1, failed: 0, pending: 1, failedIndexes: [] };
+    assert.deepEqual((await queue.result(outerId, { waitMs: 0 })).children, counts);
+    await queue.send({ body: "leaf", parent: { queue: name, id, index: 0 } });
+    assert.deepEqual(textsOf(await drain(queue, 3)), ["leaf", "joined", "outer"]);
+  },
+};
+
+/**
+ * A closed parent, which is stored from feature level 11. Its cancellation has failed, because its child waits in
+ * transit to a full queue.
+ */
+export const CLOSED_PARENT: Feature = {
+  async write({ client, name, url }) {
+    await client.createQueue(name, { attributes: { maxMessages: 2 } });
+    await client.createQueue(`${name}-source`);
+    const [queue, source] = [client.queue(name), client.queue(`${name}-source`)];
+    const { messageId: id } = await queue.send({ body: "parent", children: 1 });
+    await queue.send("filler");
+    await source.send("job");
+    const message = { body: "child", parent: { queue: name, id, index: 0 } };
+    await source.complete(await takeOne(source), { send: [{ queue: name, message }] });
+    // The client would retry this request until its deadline.
+    const request = { queue: name, messageId: id, requestId: crypto.randomUUID() };
+    await assert.rejects(call(url, "JobService/CancelFlow", request), /in transit/);
+    return [id];
+  },
+
+  async check({ client, name, notes: [id = ""] }) {
+    const queue = client.queue(name);
+    await client.setQueueAttributes(name, { maxMessages: null });
+    assert.deepEqual(textsOf(await drain(queue, 2)), ["filler", "child"]);
+    const release = queue.reschedule(id, { delayMs: 0 }, { acceptIncomplete: true });
+    await assert.rejects(release, /being cancelled/);
+    assert.equal(await queue.cancel(id, { descendants: true }), "cancelled");
   },
 };
 
