@@ -164,6 +164,21 @@ test("a call that outlasts a handler which has thrown never sends an independent
   expect(await flow.fanOut()).not.toHaveProperty("duplicate");
 });
 
+test("a repair fails for the place of a refused parent once no job can fill it", async () => {
+  const { client, collect, fanOut, runs } = await startFlow();
+  await client.ensureQueue("documents", { attributes: { maxMessages: 1 } });
+  await client.queue("documents").send({ data: 0, delayMs: 3_600_000 });
+  const { messageId: id } = await collect();
+  const children = [{ queue: "parse", data: 0 }];
+  const repair = () => client.fanOut({ parent: { queue: "collections", id }, children });
+  const [job] = await client.queue("parse").receive();
+  await expect(fanOut("d", { joins: job })).rejects.toMatchObject({ code: "QUEUE_FULL" });
+  await repair();
+  await job?.ack();
+  expect(await runs()).toEqual([]);
+  await expect(repair()).rejects.toMatchObject({ code: "UNSAFE", details: { unrepaired: 1 } });
+});
+
 describe("code that a handler has started", () => {
   /** Runs a handler that leaves a task behind, and returns the outcome of the call that the task makes afterwards. */
   async function outcomeAfter(end: (flow: Flow, id: string) => unknown): Promise<string> {

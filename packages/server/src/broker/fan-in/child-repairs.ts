@@ -190,21 +190,31 @@ async function withUnrepaired(
   const isUnrepaired = survey?.lacksHolder(index) === true;
   if (isUnrepaired && isRepair)
     return { ok: false, error: repairError(survey, index, isSlotOccupied) };
-  const added = index === parent.sentTotal - 1 ? await findUnrepairedAdditions(send, parent) : [];
+  const added = index === parent.sentTotal - 1 ? await findUnrepairedAdditions(send, child) : [];
   const unrepaired = isUnrepaired ? [index, ...added] : added;
   return unrepaired.length === 0 ? sent : { unrepaired, ...sent };
 }
 
-/** Returns the failed places without a holder among those that handlers have added, which no send can name. */
+/**
+ * Returns the places without a holder among those that handlers have added, which no send can name. A running job may
+ * be about to fill a pending one, so a repair reports those only if no job of the parent is left.
+ */
 async function findUnrepairedAdditions(
   { calls, context }: ChildSend,
-  { address, sentTotal, counts, places }: WaitingParent,
+  { parent: { address, sentTotal, counts, places }, isRepair }: Child,
 ): Promise<number[]> {
-  const added = Array.from({ length: counts.total - sentTotal }, (_, at) => sentTotal + at);
-  const failed = added.filter((index) => places && stateOfPlace(places, index) === PLACE.failed);
-  if (failed.length === 0) return [];
+  if (places === undefined || counts.total === sentTotal) return [];
+  const all = Array.from({ length: counts.total }, (_, index) => index);
+  const unfinished = all.filter((index) => stateOfPlace(places, index) !== PLACE.done);
+  const failed = unfinished.filter(
+    (index) => index >= sentTotal && stateOfPlace(places, index) === PLACE.failed,
+  );
+  const mayBeStalled = isRepair && unfinished.every((index) => index >= sentTotal);
+  if (failed.length === 0 && !mayBeStalled) return [];
   const survey = await surveyPlaces(calls, context, { from: sentTotal, ...address });
-  return failed.filter((index) => survey.lacksHolder(index));
+  const isEmpty = (index: number): boolean => survey.lacksHolder(index);
+  const isStalled = mayBeStalled && survey.unavailable.length === 0 && unfinished.every(isEmpty);
+  return isStalled ? unfinished : failed.filter(isEmpty);
 }
 
 function repairError(survey: PlaceSurvey, index: number, isSlotOccupied: boolean): KQueueyError {
