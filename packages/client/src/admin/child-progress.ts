@@ -36,24 +36,44 @@ export function describeChildState(state: string): string {
   return CHILD_STATES.get(state) ?? state;
 }
 
+/** The fields of a listed descendant that the client's type and the API's type have in common. */
+interface Listed {
+  readonly queue: string;
+  readonly messageId: string;
+  readonly state: string;
+  readonly parent?: { readonly id: string; readonly index?: number | undefined } | undefined;
+  readonly children?: ChildCounts | undefined;
+}
+
 /**
- * Names the repair for the failed children of parent `id` that no longer have a message, or returns undefined if there
- * are none. `listed` must be the complete listing of the parent's descendants.
+ * Names the repair for the failed children that no longer have a message, or returns undefined if there are none. They
+ * may belong to the parent `id` or to a waiting parent below it. A repair covers only one parent, so the text names a
+ * nested one. `listed` must be the complete listing of the parent's descendants.
  */
 export function describeMissingChildren(
   id: string,
-  { failedIndexes }: ChildCounts,
-  listed: readonly {
-    readonly parent?: { readonly id: string; readonly index?: number | undefined } | undefined;
-  }[],
+  counts: ChildCounts,
+  listed: readonly Listed[],
 ): string | undefined {
-  const own = listed.filter(({ parent }) => parent?.id === id.toLowerCase());
-  const held = new Set(own.map(({ parent }) => parent?.index));
-  const missing = failedIndexes.filter((index) => !held.has(index)).toSorted((a, b) => a - b);
-  if (missing.length === 0) return undefined;
+  const held = new Set(listed.map(({ parent }) => `${parent?.id} ${parent?.index}`));
+  const nested = listed.flatMap(({ queue, messageId, state, children }) =>
+    state === "waiting" && children
+      ? { messageId, children, owner: ` of the parent ${messageId} in ${queue}` }
+      : [],
+  );
+  const parents = [{ messageId: id.toLowerCase(), children: counts, owner: "" }, ...nested];
+  const [first, ...others] = parents.flatMap(({ messageId, children, owner }) => {
+    const missing = children.failedIndexes.filter((index) => !held.has(`${messageId} ${index}`));
+    return missing.length === 0 ? [] : { missing: missing.toSorted((a, b) => a - b), owner };
+  });
+  if (first === undefined) return undefined;
+  const { missing, owner } = first;
   const subject =
     missing.length === 1
-      ? `the failed child with the index ${missing.join()} has`
-      : `the failed children with the indexes ${missing.join(", ")} have`;
-  return `${subject} no dead letter to redrive: ${CHILD_REPAIR}`;
+      ? `the failed child with the index ${missing.join()}${owner} has`
+      : `the failed children with the indexes ${missing.join(", ")}${owner} have`;
+  const further =
+    others.length === 1 ? "1 more parent has" : `${formatCount(others.length)} more parents have`;
+  const rest = others.length === 0 ? "" : `, and ${further} such children`;
+  return `${subject} no dead letter to redrive${rest}: ${CHILD_REPAIR}`;
 }

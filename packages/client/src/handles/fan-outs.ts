@@ -300,7 +300,7 @@ function checkRepair(messageId: string, batches: readonly SendBatchResult[]): vo
   if (indexes.length === 0) return;
   const reason =
     failures[0]?.error.message ??
-    "handlers have added them, so redrive their dead letters or run those handlers again";
+    "a repair cannot fill the places that handlers have added: call redriveChildren, or if they have no dead letters, release the parent with acceptIncomplete or cancel the flow and start it again";
   const more = indexes.length > INDEXES_SHOWN_MAX ? ", ..." : "";
   const shown = indexes.slice(0, INDEXES_SHOWN_MAX).join(", ") + more;
   const text = `the parent ${messageId} still has failed places (${shown}): ${reason}`;
