@@ -17,16 +17,17 @@ import {
   type ParentAddress,
   type PlaceHolder,
   SCAN_PARENTS_MAX,
-  type StoredMessage,
 } from "@kqueuey/queue";
 import { sleep } from "../../host/host-port.ts";
 import { groupBy } from "../batches.ts";
 import type { CallContext } from "../call-context.ts";
 import { unexpectedResult } from "../calls/command-outcomes.ts";
+import type { Holder } from "../calls/holders.ts";
 import type { QueueCalls } from "../calls/queue-calls.ts";
 import type { CancelledFlow, JobApi } from "../job-api.ts";
 import { MessageChanges } from "../message-changes/message-changes.ts";
 import { addressesOf, type FlowRoot, findRoot } from "./flow-root.ts";
+import { keyOf, ParentLookahead } from "./parent-lookahead.ts";
 import {
   catalogueWithFlows,
   findHolders,
@@ -165,6 +166,7 @@ class FlowCancellation {
   /** Makes one pass. Throws if it finds a message that the caller may not cancel. */
   async #read(): Promise<Pass> {
     const batches: Batch[] = [];
+    const lookahead = new ParentLookahead(this.#calls, this.#context);
     let unavailable: readonly GroupId[] = [];
     for (let at = 0; at < this.#parents.length; ) {
       const parents = this.#parents.slice(at, at + SCAN_PARENTS_MAX);
@@ -176,11 +178,14 @@ class FlowCancellation {
       });
       if (found.unavailable.length > 0) unavailable = found.unavailable;
       batches.push({ parents, queues: found.queues });
+      const follow = (queue: Holder, { origin, place }: PlaceHolder): void =>
+        this.#follow(addressesOf(found.catalogue, queue, origin), this.#depthOf(place) + 1);
       for (const queue of found.queues) {
         if (hasStationary(queue)) this.#checkAccess?.(queue.name);
-        for (const { origin, place } of queue.holders)
-          this.#follow(addressesOf(found.catalogue, queue, origin), this.#depthOf(place) + 1);
+        for (const holder of queue.holders) follow(queue, holder);
       }
+      lookahead.note(found);
+      for (const { queue, holder } of await lookahead.look()) follow(queue, holder);
     }
     return { batches, unavailable };
   }
@@ -267,11 +272,6 @@ class FlowCancellation {
       from = outcome.next;
     }
   }
-}
-
-/** A queue id and a sequence number identify a message in the whole cluster. */
-function keyOf({ queueId, sequence }: StoredMessage): string {
-  return `${queueId} ${sequence}`;
 }
 
 /** Whether a queue has holders outside its outbox. No command reaches the others. */

@@ -28,7 +28,13 @@ import type { QueueCalls } from "../calls/queue-calls.ts";
 import type { FlowPage } from "../children-api.ts";
 import { type Owner, ownerOf } from "../dead-letters/ownership.ts";
 import { readResultView } from "../results/results.ts";
-import { catalogueWithFlows, findHolders, type GroupHolders } from "./place-holders.ts";
+import { keyOf as keyOfParent, ParentLookahead } from "./parent-lookahead.ts";
+import {
+  catalogueWithFlows,
+  findHolders,
+  type GroupHolders,
+  type HolderSearch,
+} from "./place-holders.ts";
 import { waitingParentOf } from "./waiting-parent.ts";
 
 /** The position of a place in a walk. */
@@ -74,6 +80,15 @@ interface Span {
   readonly indexes: readonly number[];
 }
 
+/** The holders of all places in some parents, which were read before the walk has reached those. */
+interface ReadAhead {
+  readonly parents: ReadonlySet<string>;
+  readonly holders: ReadonlyMap<string, readonly Found[]>;
+}
+
+/** The number of unfinished places that a walk reads ahead at a time. */
+const PLACES_AHEAD_MAX = 5_000;
+
 /** The pauses between the reads of a level, while a message is on its way to a dead-letter queue. */
 const TRANSIT_PAUSES_MS = [5, 20, 75, 200, 700];
 
@@ -90,6 +105,8 @@ export class FlowWalk {
   unavailable: readonly GroupId[] = [];
   readonly #calls: QueueCalls;
   readonly #context: CallContext;
+  readonly #lookahead: ParentLookahead;
+  #ahead: ReadAhead | undefined;
 
   constructor(
     calls: QueueCalls,
@@ -98,6 +115,7 @@ export class FlowWalk {
   ) {
     this.#calls = calls;
     this.#context = context;
+    this.#lookahead = new ParentLookahead(calls, context);
     this.root = root;
     this.start = start;
     this.catalogue = catalogue;
@@ -144,7 +162,13 @@ export class FlowWalk {
   async #readLevel(spans: readonly Span[]): Promise<ReadonlyMap<string, readonly Found[]>> {
     const holders = new Map<string, readonly Found[]>();
     for (let open = spans, reads = 0; open.length > 0; reads++) {
-      for (const [key, found] of await this.#find(open.map(rangeOf))) holders.set(key, found);
+      const read = await (reads === 0 ? this.#findOrRecall(open) : this.#find(open.map(rangeOf)));
+      for (const { parent, indexes } of open) {
+        for (const key of indexes.map((index) => keyOf({ index, ...parent.address }))) {
+          const found = read.get(key);
+          if (found !== undefined) holders.set(key, found);
+        }
+      }
       const pauseMs = TRANSIT_PAUSES_MS[reads];
       if (pauseMs === undefined || this.unavailable.length > 0) break;
       open = open.flatMap(({ parent, indexes: all }) => {
@@ -160,13 +184,31 @@ export class FlowWalk {
     return holders;
   }
 
-  async #find(parents: readonly PlaceRange[]): Promise<ReadonlyMap<string, readonly Found[]>> {
+  /** In a deep flow, one search also covers the parents of many further levels, which then need none of their own. */
+  async #findOrRecall(spans: readonly Span[]): Promise<ReadAhead["holders"]> {
+    const own = new Set(spans.map(({ parent }) => keyOfParent(parent.address)));
+    const known = this.#ahead;
+    if (known !== undefined && [...own].every((key) => known.parents.has(key)))
+      return known.holders;
+    const deeper: ParentAddress[] = [];
+    let places = 0;
+    for (const { queue, holder } of await this.#lookahead.look()) {
+      const { parent, origin } = holder;
+      if (parent?.isWaiting !== true || own.has(keyOfParent(origin))) continue;
+      places += parent.counts.total - parent.counts.done;
+      if (places > PLACES_AHEAD_MAX) break;
+      deeper.push({ group: queue.group, ...origin });
+    }
+    const holders = await this.#find([...spans.map(rangeOf), ...deeper]);
+    this.#ahead = { parents: new Set(deeper.map(keyOfParent)), holders };
+    return holders;
+  }
+
+  async #find(parents: HolderSearch["parents"]): Promise<ReadonlyMap<string, readonly Found[]>> {
     const search = { parents, listed: "all", skipped: this.unavailable } as const;
-    const { catalogue, queues, unavailable } = await findHolders(
-      this.#calls,
-      this.#context,
-      search,
-    );
+    const result = await findHolders(this.#calls, this.#context, search);
+    this.#lookahead.note(result);
+    const { catalogue, queues, unavailable } = result;
     this.catalogue = catalogue;
     this.unavailable = unavailable;
     const places = new Map<string, Found[]>();
