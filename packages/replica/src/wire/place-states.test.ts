@@ -1,3 +1,4 @@
+/** Tests the run-length encoding of the states of a parent's places. */
 import { ByteReader, ByteWriter } from "@kqueuey/base";
 import { expect, test } from "vitest";
 import { PLACE_STATES } from "./place-states.ts";

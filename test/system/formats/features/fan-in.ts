@@ -70,7 +70,7 @@ export const NESTED_PARENTS: Feature = {
   },
 };
 
-/** A parent with a place that its child has claimed, which is stored from feature level 11. The child will be retried. */
+/** A place that a child has claimed, which is stored from feature level 11. The child will be retried. */
 export const CLAIMED_PLACE: Feature = {
   async write({ client, name }) {
     await client.createQueue(name);
