@@ -159,11 +159,12 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 25,
-    schemas: "db675a288993ddd9",
+    schemas: "d6070427d6cce131",
     summary:
       "Findings, GetQueueHealth, the failed messages of a queue, " +
       "selections and exact counts of dead letters, what a move task has left, " +
       "whether a managed queue has its own retention, costs, " +
-      "pauses and limits of single message groups, and cancellation by group.",
+      "pauses and limits of single message groups, cancellation by group, " +
+      "and joining, repairing, listing, redriving and cancelling flows.",
   },
 ];
