@@ -207,6 +207,9 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
 
   send(message: NewMessage, options?: CallOptions, list?: unknown): Promise<Sent> {
     const own = list === undefined ? options : withoutIndex(options, list);
+    // Most messages are no parents, and their sends must not allocate a closure.
+    if (typeof message !== "object" || message === null || !("children" in message))
+      return this.#producer.send(message, own);
     return sendInScope(message, () => this.#producer.send(message, own));
   }
 

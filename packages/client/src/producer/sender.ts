@@ -544,7 +544,10 @@ function sentOf(result: Extract<HotSendResponse["results"][number], { ok: true }
 }
 
 function unrepairedIn({ results }: HotSendResponse): readonly number[] {
-  return results.flatMap((each) => (each.ok ? (each.unrepaired ?? []) : []));
+  let places: readonly number[] = [];
+  for (const each of results)
+    if (each.ok && each.unrepaired !== undefined) places = places.concat(each.unrepaired);
+  return places;
 }
 
 function unlessEmpty(unrepaired: readonly number[]): Pick<SendBatchResult, "unrepaired"> {

@@ -48,7 +48,7 @@ export function encodeJobOptions(writer: WireWriter, field: number, job: HotJobO
   if (parent !== undefined) encodeParentRef(writer, parent);
   writer.boolFieldUnlessFalse(10, job.inheritsParent === true);
   if (job.cost !== undefined) writer.uintField(11, job.cost);
-  writer.textFieldUnlessEmpty(12, job.joins ?? "");
+  if (job.joins !== undefined) writer.textFieldUnlessEmpty(12, job.joins);
   writer.end(mark);
 }
 

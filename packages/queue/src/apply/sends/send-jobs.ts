@@ -117,14 +117,12 @@ function whyRefused(
   messages: readonly NewMessage[],
 ): RejectionReason | undefined {
   if (exceedsHardLimits(queue, messages)) return "limit-reached";
-  if (messages.some((message) => lacksFreeSlot(queue, message))) return "slot-conflict";
+  // A message in flight occupies its slot too, because a successor would take the place of its retry.
+  for (const { options } of messages)
+    if (options.needsFreeSlot === true && newestInSlot(queue, options.slot ?? "") !== undefined)
+      return "slot-conflict";
   const options = messages[0]?.options;
   const order = options?.imported?.order;
   if (order !== undefined && violatesUniqueness(queue, options)) return "slot-conflict";
   return order && whySlotRefuses(queue, options?.slot ?? "", order);
-}
-
-/** A message in flight counts too, because a successor would take the place of its retry. */
-function lacksFreeSlot(queue: QueueState, { options }: NewMessage): boolean {
-  return options.needsFreeSlot === true && newestInSlot(queue, options.slot ?? "") !== undefined;
 }
