@@ -159,7 +159,7 @@ export const PROTOCOL_HISTORY: readonly ProtocolVersion[] = [
   },
   {
     version: 25,
-    schemas: "d6070427d6cce131",
+    schemas: "907826f9c2eaf860",
     summary:
       "Findings, GetQueueHealth, the failed messages of a queue, " +
       "selections and exact counts of dead letters, what a move task has left, " +

@@ -39,7 +39,7 @@ describe("invalid input", () => {
       [withChild({ ...CHILD, page: 7 }), /^child 1: the property page/],
       [withChild(nested), /^child 1: the key/],
       [withChild({ ...CHILD, children: 2 }), /^child 1: the key of a nested parent/],
-      [withChild({ ...CHILD, children: [CHILD] }), /^child 1: children is .*nested parent/],
+      [withChild({ ...CHILD, children: [CHILD] }), /^child 1: children is .*handler of a child/],
       [withChild({ queue: "other", data: new Set() }), /^child 1: .*Set/],
       [withChild({ queue: positive, data: -1 }), /^child 1: .*positive number/],
       [withChild({ queue: "q.fifo", body: "a" }), /^child 1: .*needs a groupId/],

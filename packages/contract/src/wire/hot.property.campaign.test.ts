@@ -242,17 +242,29 @@ describe("send", () => {
   });
 
   test("send responses round-trip between the hand-written and generated codecs", () => {
+    const success = { ok: fc.constant(true as const), messageId: text, sequence: u53 };
     const result: fc.Arbitrary<HotSendResult> = fc.oneof(
-      fc.record({ ok: fc.constant(true as const), messageId: text, sequence: u53 }),
+      fc.record(success),
+      fc.record({
+        ...success,
+        unrepaired: fc.array(fc.nat(99_999), { minLength: 1, size: "large" }),
+      }),
       fc.record({ ok: fc.constant(false as const), error }),
     );
     fc.assert(
       fc.property(fc.array(result, { maxLength: 8 }), fc.boolean(), (results, omit) => {
-        const indexed = results.map((r, index) => ({ ...r, index })).filter((r) => !(omit && r.ok));
+        const indexed = results
+          .map((r, index) => ({ ...r, index }))
+          .filter((r) => !(omit && r.ok && r.unrepaired === undefined));
         const expected = create(SendResponseSchema, {
           results: indexed.map((r) =>
             r.ok
-              ? { index: r.index, messageId: r.messageId, sequence: BigInt(r.sequence) }
+              ? {
+                  index: r.index,
+                  messageId: r.messageId,
+                  sequence: BigInt(r.sequence),
+                  ...(r.unrepaired && { unrepaired: { indexes: [...r.unrepaired] } }),
+                }
               : { index: r.index, error: errorToDetail(r.error) },
           ),
         });

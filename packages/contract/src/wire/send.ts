@@ -267,8 +267,7 @@ export function encodeSendResponse(
       writer.boolFieldUnlessFalse(5, result.duplicate === true);
       writer.boolFieldUnlessFalse(6, result.replaced === true);
       if (result.matched !== undefined) writer.uintField(7, result.matched);
-      if (result.unrepaired !== undefined)
-        writer.uint32sField(8, Uint32Array.from(result.unrepaired));
+      if (result.unrepaired !== undefined) encodeUnrepaired(writer, result.unrepaired);
     } else {
       writer.bytesField(4, encodeErrorPayload(result.error));
     }
@@ -380,6 +379,23 @@ function decodeNewMessage(reader: WireReader): HotNewMessage {
   };
 }
 
+function encodeUnrepaired(writer: WireWriter, indexes: readonly number[]): void {
+  const mark = writer.begin(8, 3 * indexes.length + 4);
+  writer.uint32sField(1, Uint32Array.from(indexes));
+  writer.end(mark);
+}
+
+function decodeUnrepaired(reader: WireReader, earlier: Uint32Array): Uint32Array {
+  const outer = reader.enter();
+  let indexes = earlier;
+  while (reader.next()) {
+    if (reader.field === 1) indexes = reader.uint32s(indexes);
+    else reader.skip();
+  }
+  reader.leave(outer);
+  return indexes;
+}
+
 function decodeSendResult(reader: WireReader): HotIndexedSendResult {
   const outer = reader.enter();
   let index = 0;
@@ -414,7 +430,7 @@ function decodeSendResult(reader: WireReader): HotIndexedSendResult {
         matched = reader.uint32();
         break;
       case 8:
-        unrepaired = reader.uint32s(unrepaired);
+        unrepaired = decodeUnrepaired(reader, unrepaired);
         break;
       default:
         reader.skip();

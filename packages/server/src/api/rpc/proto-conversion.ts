@@ -174,7 +174,7 @@ export function toSendResults(
         ...(duplicate && { duplicate }),
         ...(replaced && { replaced }),
         ...(matched !== undefined && { matched }),
-        ...(unrepaired && { unrepaired: [...unrepaired] }),
+        ...(unrepaired && { unrepaired: { indexes: [...unrepaired] } }),
       });
     }
   }
