@@ -63,7 +63,7 @@ export function keepInScope<Result>(
   send: () => Promise<Result>,
 ): Promise<Result> {
   const call = { hasEnded: false };
-  // The caller gets the derived promise, so that a rejection which nobody handles is still reported.
+  // The caller gets the derived promise, so that Node.js still reports an unhandled rejection.
   const sent = storage.run({ ...scope, call }, send).finally(() => {
     call.hasEnded = true;
     scope.awaited.delete(sent);

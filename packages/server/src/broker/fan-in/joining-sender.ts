@@ -2,8 +2,8 @@
  * Sends the parents that a running job adds to its own, *outer* parent. The job's receipt leads to its place, a claim
  * at the outer parent finds or adds a place for the new parent, and the new parent is stored as that place's holder.
  *
- * The receipt of the job's latest delivery is the only authority that this needs. Whoever has it can already keep the
- * outer parent waiting, and the results reveal nothing about that parent except its id.
+ * Joining needs no right on the outer parent's queue. A caller with the receipt of the job's latest delivery can
+ * already keep the outer parent waiting, and the results reveal only the id of that parent.
  */
 import { ByteWriter, must, toHex } from "@kqueuey/base";
 import { isBatchKey, isTextId, JOB_LIMITS, KQueueyError } from "@kqueuey/contract";

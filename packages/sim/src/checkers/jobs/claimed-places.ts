@@ -1,5 +1,5 @@
 /**
- * Checks the places that claims add to a parent, mostly from what clients were told:
+ * Checks the places that claims add to a parent, mostly from the responses that clients have received:
  *
  * - A fingerprint always gets the same place, and no other fingerprint or child of the original send has that place.
  * - A claim reports its place as failed or done only if a holder has ended in that way.

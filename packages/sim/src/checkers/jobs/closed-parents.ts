@@ -1,6 +1,6 @@
 /**
  * Checks that a closed parent is never released or delivered, not even by force, and that it accepts no claim. A parent
- * counts as closed if the log closes it or if a client was told so, and the two must agree.
+ * counts as closed if the log or a response says so, and the log and the responses must agree.
  */
 import { isSameParent } from "../../auditor/jobs/fan-in-model.ts";
 import type { Address } from "../../history/event.ts";
@@ -9,7 +9,7 @@ import { answeredClaims } from "./claimed-places.ts";
 import type { JobCheck } from "./job-facts.ts";
 import { type Located, locateParents, observedRelease } from "./located-parents.ts";
 
-/** What a client was told about one of the parents that it has tried to close, and the true time of that answer. */
+/** The response for one parent in a request to close parents, and the true time of that response. */
 interface Answer {
   readonly address: Address;
   readonly isClosed: boolean;
@@ -29,7 +29,7 @@ export const closedParents: JobCheck = {
       const { parent, home, address } = located;
       for (const answer of answers.filter((each) => isSameParent(each.address, address))) {
         if (!isPossible(answer, located))
-          yield `a client was wrongly told that ${parent.body} ${answer.isClosed ? "is closed" : "no longer waits"}`;
+          yield `a response wrongly reported that ${parent.body} ${answer.isClosed ? "is closed" : "no longer waits"}`;
       }
       if (parent.closedAt === undefined) continue;
       const closed = `${parent.body} was closed at index ${parent.closedAt}`;

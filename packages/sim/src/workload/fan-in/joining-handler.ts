@@ -53,7 +53,7 @@ export class JoiningHandler {
     });
   }
 
-  /** Calls `done` when the worker may go on with the child, and never if the handler crashes. */
+  /** Calls `done` when the worker can continue to process the child. A handler that crashes never calls it. */
   handle(receipt: HeldReceipt, done: () => void): void {
     const context = this.#context;
     const joins =
