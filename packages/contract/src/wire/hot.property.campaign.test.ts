@@ -19,6 +19,8 @@ import {
 import { errorToDetail } from "../error-detail.ts";
 import { ERRORS, type ErrorCode, KQueueyError } from "../errors.ts";
 import {
+  ExtendEntrySchema,
+  ExtendRequestSchema,
   ReceiveRequestSchema,
   ReceiveResponseSchema,
   ReleaseRequestSchema,
@@ -28,6 +30,7 @@ import {
   TombstoneResponseSchema,
 } from "../gen/kqueuey/v1/queue_pb.ts";
 import type { HotAttribute } from "./attributes.ts";
+import { decodeExtendRequest, encodeExtendRequest } from "./extend.ts";
 import type { HotReceiptRun } from "./packed.ts";
 import {
   decodeReceiptResponse,
@@ -410,6 +413,38 @@ describe("tombstone", () => {
     );
   });
 
+  test("extend requests round-trip between the hand-written and generated codecs", () => {
+    const flag = fc.boolean();
+    const entry = {
+      receiptHandle: text,
+      visibilityTimeoutMs: maybe(u32),
+      progress: maybe(text),
+      keepDeadline: flag,
+      claim: flag,
+      runningMs: maybe(u32),
+      stopping: flag,
+    };
+    const request = {
+      queue: text,
+      entries: fc.array(fc.record(entry), { maxLength: 4 }),
+      omitSuccesses: flag,
+      report: maybe(fc.record({ host: text, uptimeMs: u53, concurrency: u32, aborted: u32 })),
+      worker: text,
+      requestId: text,
+    };
+    expect(Object.keys(entry)).toEqual(Object.keys(ExtendEntrySchema.field));
+    expect(Object.keys(request)).toEqual(Object.keys(ExtendRequestSchema.field));
+    fc.assert(
+      fc.property(fc.record(request), (hot) => {
+        const report = hot.report && { ...hot.report, uptimeMs: BigInt(hot.report.uptimeMs) };
+        const expected = create(ExtendRequestSchema, { ...hot, report });
+        const bytes = written(() => encodeExtendRequest(writer, hot));
+        expectSame(ExtendRequestSchema, bytes, expected);
+        expect(decodeExtendRequest(toBinary(ExtendRequestSchema, expected))).toEqual(hot);
+      }),
+    );
+  });
+
   test("release requests round-trip between the hand-written and generated codecs", () => {
     const flag = fc.boolean();
     const entry = fc.record({
@@ -478,6 +513,7 @@ describe("random input", () => {
     ["SendResponse", decodeSendResponse, SendResponseSchema],
     ["ReceiveRequest", decodeReceiveRequest, ReceiveRequestSchema],
     ["ReceiveResponse", decodeReceiveResponse, ReceiveResponseSchema],
+    ["ExtendRequest", decodeExtendRequest, ExtendRequestSchema],
     ["ReleaseRequest", decodeReleaseRequest, ReleaseRequestSchema],
     ["TombstoneRequest", decodeTombstoneRequest, TombstoneRequestSchema],
     ["TombstoneResponse", decodeReceiptResponse, TombstoneResponseSchema],

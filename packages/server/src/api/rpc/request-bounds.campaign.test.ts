@@ -4,6 +4,7 @@ import { create, toBinary } from "@bufbuild/protobuf";
 import {
   CreateQueueRequestSchema,
   checkMessage,
+  decodeExtendRequest,
   decodeMessage,
   decodeReceiveRequest,
   decodeReleaseRequest,
@@ -41,6 +42,7 @@ describe("request decoders", () => {
     ["entries in a release", () => decodeReleaseRequest(EMPTY_ENTRIES)],
     ["receipts", () => decodeTombstoneRequest(EMPTY_ENTRIES)],
     ["unknown fields in a receive", () => decodeReceiveRequest(UNKNOWN_FIELDS)],
+    ["entries in an extend on a stream", () => decodeExtendRequest(EMPTY_ENTRIES)],
     ["entries in an extend", () => decodeMessage(ExtendRequestSchema, EMPTY_ENTRIES)],
     ["unknown fields in a release", () => decodeMessage(ReleaseRequestSchema, UNKNOWN_FIELDS)],
     ["tags", () => decodeMessage(CreateQueueRequestSchema, repeated(1_000_000, 0x1a, 0))],
