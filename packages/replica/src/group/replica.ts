@@ -319,9 +319,9 @@ export class Replica {
     return this.isLeader ? Math.min(tickMs, this.#nowMs + this.untilWorkMs()) : tickMs;
   }
 
-  /** No long poll for messages ends before this time. */
+  /** No long poll for messages or results needs a tick before this time. */
   get pollDeadlineMs(): number {
-    return this.#leadership?.receives.nextDeadlineMs ?? Number.POSITIVE_INFINITY;
+    return this.#leadership?.pollDeadlineMs ?? Number.POSITIVE_INFINITY;
   }
 
   #needsTicks(): boolean {

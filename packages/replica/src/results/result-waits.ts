@@ -43,6 +43,8 @@ export class ResultWaits {
   /** The state machine does not report the end of a message that keeps no result, so its wait watches the message. */
   readonly #watches = new Map<Wait, () => boolean>();
   #watchCursor: Iterator<[Wait, () => boolean], undefined> | undefined;
+  /** The number of watched messages that have not been checked since entries were last applied. */
+  #unchecked = 0;
   #nextSearchMs = 0;
   /** No lookup is due before this time. */
   #firstLookupMs = 0;
@@ -54,6 +56,12 @@ export class ResultWaits {
 
   get size(): number {
     return this.#byTicket.size;
+  }
+
+  /** No wait needs a tick before this time. */
+  get nextDeadlineMs(): number {
+    if (this.#byTicket.size === 0) return Number.POSITIVE_INFINITY;
+    return this.#unchecked > 0 ? 0 : Math.max(this.#nextSearchMs, this.#firstLookupMs);
   }
 
   /** Replies once the message has ended, or at `untilMs`. The caller must have confirmed the leadership. */
@@ -107,6 +115,12 @@ export class ResultWaits {
 
   /** Ends the waits whose watched messages have ended. Call it after applying entries. */
   checkWatches(): void {
+    this.#unchecked = this.#watches.size;
+    this.#checkNextWatches();
+  }
+
+  #checkNextWatches(): void {
+    this.#unchecked = Math.max(0, this.#unchecked - WATCHES_PER_PASS);
     for (let left = Math.min(this.#watches.size, WATCHES_PER_PASS); left > 0; left--) {
       let next = this.#watchCursor?.next().value;
       if (next === undefined) {
@@ -122,7 +136,7 @@ export class ResultWaits {
   /** Makes the lookups that are due, and ends the waits that have expired. */
   tick(nowMs: number): void {
     this.#nowMs = nowMs;
-    this.checkWatches();
+    this.#checkNextWatches();
     if (this.size === 0 || nowMs < Math.max(this.#nextSearchMs, this.#firstLookupMs)) return;
     this.#firstLookupMs = Number.POSITIVE_INFINITY;
     const due: Wait[] = [];

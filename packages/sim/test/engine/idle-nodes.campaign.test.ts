@@ -1,17 +1,38 @@
 /** Tests real engines that run only when they are woken or have slept for as long as they asked. */
 import { must } from "@kqueuey/base";
-import { encodeReceive, NO_REQUEST_ID } from "@kqueuey/queue";
+import {
+  encodeReceive,
+  encodeTombstone,
+  fencingToken,
+  NO_REQUEST_ID,
+  sequence,
+} from "@kqueuey/queue";
+import type { EngineReply, EngineRequest } from "@kqueuey/replica";
 import { encoded, HEAD_START_MS, TICK_EVERY_MS } from "@kqueuey/replica/testing";
 import { expect, test, vi } from "vitest";
 import { GROUP, QUEUE, receiveOf, sendOf } from "../../../replica/test/engine-inputs.ts";
-import { runningCluster, ScriptedCluster } from "../harness/scripted-cluster.ts";
+import { resultOf } from "../../../replica/test/job-commands.ts";
+import { LOW_LIMITS, runningCluster, ScriptedCluster } from "../harness/scripted-cluster.ts";
+
+const MANY_WAITS = 5_000;
 
 function idleCluster(): ReturnType<typeof runningCluster> {
-  const running = runningCluster({}, { sleeps: true });
+  const limits = { ...LOW_LIMITS.limits, waitingPollsMax: MANY_WAITS };
+  const running = runningCluster({ limits, callsMax: 2 * MANY_WAITS }, { sleeps: true });
   const { nodes } = running.cluster;
   const isQuiescent = (): boolean => nodes.every(({ engine }) => engine.isQuiescent);
   expect(running.cluster.pass(20_000, isQuiescent)).toBe(true);
   return running;
+}
+
+/** Sends a message, and returns a request that waits for its end. */
+function sendAndLookUp(running: ReturnType<typeof idleCluster>, waitMs: number): EngineRequest {
+  const { cluster, leader } = running;
+  const reply = cluster.call(leader, sendOf(QUEUE));
+  if (reply?.kind !== "outcome" || reply.outcome.kind !== "sent")
+    throw new Error("expected a send");
+  const { machine } = must(leader.engine.replica(GROUP), "a replica");
+  return resultOf(machine, { queueId: QUEUE, sequence: reply.outcome.firstSequence }, waitMs);
 }
 
 test("idle nodes run a fraction as often as busy ones, and keep their leader", () => {
@@ -90,6 +111,53 @@ test.each([3_050, 3_300])("a quiescent leader ends a long poll of %i ms on time"
   expect(cluster.call(leader, receiveOf(QUEUE, waitMs))).toMatchObject({ grant: { count: 0 } });
   expect(leader.engine.isQuiescent).toBe(true);
   expect(cluster.now - untilMs).toBeLessThanOrEqual(TICK_EVERY_MS);
+});
+
+test("a waiting poll does not shorten a quiescent leader's sleep", () => {
+  const { cluster, leader } = idleCluster();
+  leader.engine.call(GROUP, receiveOf(QUEUE, 20_000), () => {});
+  const sleeps = vi.spyOn(leader.engine, "sleepMs");
+  cluster.pass(2_000);
+  const longestMs = Math.max(...sleeps.mock.results.map(({ value }) => Number(value)));
+  expect(longestMs).toBe(200 - HEAD_START_MS);
+  expect(leader.engine.replica(GROUP)?.waitingPolls).toBe(1);
+});
+
+test.each([3_050, 3_150, 3_300])(
+  "a quiescent leader ends a wait of %i ms for a result on time",
+  (waitMs) => {
+    const running = idleCluster();
+    const { cluster, leader } = running;
+    const request = sendAndLookUp(running, waitMs);
+    const untilMs = cluster.now + waitMs;
+    expect(cluster.call(leader, request)).toMatchObject({ result: { status: "waiting" } });
+    expect(cluster.now - untilMs).toBeLessThanOrEqual(TICK_EVERY_MS);
+  },
+);
+
+test("a leader does not sleep while it has many watched messages to check", () => {
+  const running = idleCluster();
+  const { cluster, leader } = running;
+  const request = sendAndLookUp(running, 20_000);
+  const replies: EngineReply[] = [];
+  for (let i = 0; i < MANY_WAITS; i++)
+    leader.engine.call(GROUP, request, (reply) => replies.push(reply));
+  const reply = cluster.call(leader, receiveOf(QUEUE));
+  if (reply?.kind !== "granted") throw new Error("expected a grant");
+  cluster.pass(2_000);
+  expect(replies).toEqual([]);
+
+  const leases = [
+    {
+      sequence: sequence(reply.grant.sequences[0] ?? 0),
+      token: fencingToken(reply.grant.tokens[0] ?? 0),
+    },
+  ];
+  const command = encoded(encodeTombstone, { requestId: NO_REQUEST_ID, queueId: QUEUE, leases });
+  cluster.call(leader, { kind: "command", command });
+  expect(replies.length).toBeLessThan(MANY_WAITS);
+  expect(leader.engine.replica(GROUP)?.pollDeadlineMs).toBeLessThanOrEqual(cluster.now);
+  expect(cluster.pass(30 * TICK_EVERY_MS, () => replies.length === MANY_WAITS)).toBe(true);
 });
 
 test("idle followers replace a leader that has stalled", () => {

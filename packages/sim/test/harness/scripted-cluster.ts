@@ -48,7 +48,7 @@ const TIMEOUT_MS = 120_000;
 const TICK_MS = 10;
 const INSTANT = { from: 0, to: 0 };
 /** Limits that a test can reach with a few calls. */
-const LOW_LIMITS: Partial<NodeConfig> = {
+export const LOW_LIMITS: Pick<NodeConfig, "limits" | "store" | "callsMax"> = {
   limits: {
     waitingPollsMax: 10,
     proposedBytesMax: 1_048_576,
