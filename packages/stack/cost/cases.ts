@@ -60,12 +60,16 @@ export const CASES: Readonly<Record<string, CostCase>> = {
     script: ONE_CLIENT,
     async start(stack, recordJob) {
       await createQueues(stack, 1);
-      const queue = connect(stack, "app").queue(queueName(0));
-      queue.work(() => {
-        recordJob();
-        return { isDone: true };
-      });
-      return { send: () => queue.call(SMALL_JOB) };
+      return startCalls(stack, recordJob);
+    },
+  },
+  "moved-results": {
+    description: "the same client on a queue that has moved to another Raft group",
+    warmUp: SHORT_WARM_UP,
+    script: ONE_CLIENT,
+    async start(stack, recordJob) {
+      await createMovedQueue(stack);
+      return startCalls(stack, recordJob);
     },
   },
   "follow-ups": {
@@ -82,6 +86,21 @@ export const CASES: Readonly<Record<string, CostCase>> = {
       });
       second.work(recordJob);
       return { jobsPerSend: 2, send: () => first.send(SMALL_JOB) };
+    },
+  },
+  "moved-follow-ups": {
+    description:
+      "one client whose jobs each send a follow-up job to their own queue, which has moved",
+    warmUp: SHORT_WARM_UP,
+    script: { ...ONE_CLIENT, sendsPerBurst: 25 },
+    async start(stack, recordJob) {
+      await createMovedQueue(stack);
+      const queue = connect(stack, "app").queue(queueName(0));
+      queue.work(({ data }, context) => {
+        recordJob();
+        if (data === "first") context.send(queue, SMALL_JOB);
+      });
+      return { jobsPerSend: 2, send: () => queue.send({ data: "first" }) };
     },
   },
   "fan-in": {
@@ -180,6 +199,15 @@ async function startPlainJobs(
   return { send: (index) => inRotation(queues, index).send(SMALL_JOB) };
 }
 
+function startCalls(stack: StackCluster, recordJob: () => void): Load {
+  const queue = connect(stack, "app").queue(queueName(0));
+  queue.work(() => {
+    recordJob();
+    return { isDone: true };
+  });
+  return { send: () => queue.call(SMALL_JOB) };
+}
+
 /** The calls go to the nodes in rotation, as they would behind a load balancer. */
 async function startSqs(stack: StackCluster, recordJob: () => void): Promise<Load> {
   await createQueues(stack, 1);
@@ -232,6 +260,16 @@ async function startLongJobs(stack: StackCluster, recordJob: () => void): Promis
 async function createQueues(stack: StackCluster, count: number): Promise<void> {
   const client = stack.spawn("administrator").client();
   await Promise.all(range(count).map((index) => client.ensureQueue(queueName(index))));
+  await client.close();
+}
+
+/** Creates a queue that has one partition after two changes, and waits until its older partitions have been removed. */
+async function createMovedQueue(stack: StackCluster): Promise<void> {
+  const client = stack.spawn("administrator").client();
+  await client.ensureQueue(queueName(0));
+  for (const partitions of [2, 1]) await client.setQueueAttributes(queueName(0), { partitions });
+  while ((await client.describeQueue(queueName(0))).partitions?.length !== 1)
+    await stack.sleep(1_000);
   await client.close();
 }
 
