@@ -10,6 +10,7 @@ export const SMOKE_TEST = "test/system/cluster/smoke.test.ts";
 /** The tests with real processes that `npm run test:core` runs. They need only Node, and the first one kills leaders. */
 export const CORE_SYSTEM_TESTS: readonly string[] = [
   "test/system/cluster/crash.test.ts",
+  "test/system/client/bundle.test.ts",
   "test/system/client/ensure-queue.test.ts",
   "test/system/nemesis/",
   "test/system/sqs/aws-sdk.test.ts",

@@ -33,13 +33,20 @@ export type RpcRequestInit<M extends MethodName> = MessageInitShape<RpcSchema<M,
 /** The initializer of a method's response. */
 export type RpcResponseInit<M extends MethodName> = MessageInitShape<RpcSchema<M, "output">>;
 
-const { watchQueueStats: _streaming, ...inspection } = InspectService.method;
+/** The bundled client parses a service's schema on first access, so the services that most programs use come first. */
+const SERVICES: readonly (() => Partial<Descriptors>)[] = [
+  () => QueueService.method,
+  () => JobService.method,
+  () => TopicService.method,
+  () => InspectService.method,
+  () => ({ clusterStatus: ClusterService.method.status }),
+];
 
-/** The generated descriptor of each method. It has exactly the keys of `METHOD`. */
-export const RPC: { readonly [M in MethodName]: Descriptors[M] } = {
-  ...QueueService.method,
-  ...JobService.method,
-  ...TopicService.method,
-  ...inspection,
-  clusterStatus: ClusterService.method.status,
-};
+/** Returns the generated descriptor of a method. */
+export function descriptorOf<M extends MethodName>(method: M): Descriptors[M] {
+  for (const methods of SERVICES) {
+    const descriptor: Descriptors[M] | undefined = methods()[method];
+    if (descriptor !== undefined) return descriptor;
+  }
+  throw new Error(`no service has the method ${method}`);
+}

@@ -2,7 +2,7 @@
 import { create } from "@bufbuild/protobuf";
 import { must } from "@kqueuey/base";
 import {
-  RPC,
+  descriptorOf,
   type RpcRequestInit,
   type RpcResponse,
   type RpcSchema,
@@ -24,8 +24,8 @@ export function bySource({ sources }: Described): Record<string, number> {
 /** A cluster whose queues are created as a native client creates them. */
 export class DeadLetterBench extends PublishBench {
   async call<M extends SchemaMethod>(method: M, init: RpcRequestInit<M>): Promise<RpcResponse<M>> {
-    const input: RpcSchema<M, "input"> = RPC[method].input;
-    const output: RpcSchema<M, "output"> = RPC[method].output;
+    const input: RpcSchema<M, "input"> = descriptorOf(method).input;
+    const output: RpcSchema<M, "output"> = descriptorOf(method).output;
     const request = create(input, init);
     return create(output, await this.run((broker) => HANDLERS[method](broker, context(), request)));
   }
@@ -70,7 +70,7 @@ export class DeadLetterBench extends PublishBench {
   /** Returns the sorted bodies of all pages of a peek. */
   async bodies(request: RpcRequestInit<"peekMessages">): Promise<string[]> {
     const bodies: string[] = [];
-    const query = create(RPC.peekMessages.input, request);
+    const query = create(descriptorOf("peekMessages").input, request);
     for (let after: bigint | undefined = 0n; after !== undefined; ) {
       const page: RpcResponse<"peekMessages"> = await this.call("peekMessages", {
         ...query,

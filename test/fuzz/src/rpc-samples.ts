@@ -10,6 +10,7 @@ import {
   CreateQueueRequestSchema,
   DeleteQueueRequestSchema,
   DescribeQueueRequestSchema,
+  descriptorOf,
   ExtendRequestSchema,
   GetResultRequestSchema,
   ListMoveTasksRequestSchema,
@@ -22,7 +23,6 @@ import {
   ReceiveRequestSchema,
   ReleaseRequestSchema,
   RescheduleMessageRequestSchema,
-  RPC,
   SendRequestSchema,
   SetQueueAttributesRequestSchema,
   StartMoveTaskRequestSchema,
@@ -133,14 +133,26 @@ function jobSamples(queue: string, [receiptHandle = ""]: readonly string[]): rea
     sample("setQueueAttributes", SetQueueAttributesRequestSchema, { queue, attributes: { jobs } }),
     sample("send", SendRequestSchema, { queue, messages: [message] }),
     sample("cancelMessage", CancelMessageRequestSchema, { queue, slot: "s" }),
-    sample("cancelMessages", RPC.cancelMessages.input, { queue, groupId: "g", deadLetters: true }),
-    sample("listChildren", RPC.listChildren.input, { queue, messageId, cursor: "1.1.0" }),
-    sample("redriveChildren", RPC.redriveChildren.input, { queue, messageId, requestId }),
-    sample("countChildren", RPC.countChildren.input, { queue }),
-    sample("cancelFlow", RPC.cancelFlow.input, { queue, deduplicationId: "k" }),
-    sample("pauseGroup", RPC.pauseGroup.input, { queue, groupId: "g", requestId }),
-    sample("resumeGroup", RPC.resumeGroup.input, { queue, groupId: "g" }),
-    sample("setGroupLimits", RPC.setGroupLimits.input, {
+    sample("cancelMessages", descriptorOf("cancelMessages").input, {
+      queue,
+      groupId: "g",
+      deadLetters: true,
+    }),
+    sample("listChildren", descriptorOf("listChildren").input, {
+      queue,
+      messageId,
+      cursor: "1.1.0",
+    }),
+    sample("redriveChildren", descriptorOf("redriveChildren").input, {
+      queue,
+      messageId,
+      requestId,
+    }),
+    sample("countChildren", descriptorOf("countChildren").input, { queue }),
+    sample("cancelFlow", descriptorOf("cancelFlow").input, { queue, deduplicationId: "k" }),
+    sample("pauseGroup", descriptorOf("pauseGroup").input, { queue, groupId: "g", requestId }),
+    sample("resumeGroup", descriptorOf("resumeGroup").input, { queue, groupId: "g" }),
+    sample("setGroupLimits", descriptorOf("setGroupLimits").input, {
       queue,
       groups: { g: { rate: { count: 9, unit: "cost" }, removeInFlight: true }, h: { reset: true } },
     }),
@@ -170,12 +182,16 @@ function topicSamples(queue: string): readonly RpcSample[] {
   const filter = '{"total":[{"numeric":[">",5]}]}';
   const messages = [{ text: '{"total":7}', attributes: [{ name: "colour", text: "green" }] }];
   return [
-    sample("createTopic", RPC.createTopic.input, { topic, tags: { team: "a" } }),
-    sample("subscribe", RPC.subscribe.input, { topic, queue, filter, envelope: true }),
-    sample("publish", RPC.publish.input, { topic, messages, requestId }),
-    sample("describeTopic", RPC.describeTopic.input, { topic }),
-    sample("listSubscriptions", RPC.listSubscriptions.input, { queue, after: "a/b", limit: 5 }),
-    sample("unsubscribe", RPC.unsubscribe.input, { topic, queue }),
+    sample("createTopic", descriptorOf("createTopic").input, { topic, tags: { team: "a" } }),
+    sample("subscribe", descriptorOf("subscribe").input, { topic, queue, filter, envelope: true }),
+    sample("publish", descriptorOf("publish").input, { topic, messages, requestId }),
+    sample("describeTopic", descriptorOf("describeTopic").input, { topic }),
+    sample("listSubscriptions", descriptorOf("listSubscriptions").input, {
+      queue,
+      after: "a/b",
+      limit: 5,
+    }),
+    sample("unsubscribe", descriptorOf("unsubscribe").input, { topic, queue }),
   ];
 }
 
@@ -210,21 +226,25 @@ function fanInSamples(
 function deadLetterSamples(queue: string, selection: Selection): readonly RpcSample[] {
   const { store } = selection;
   const letter = { selection, messageId: UNKNOWN_ID, sequence: "1", requestId };
-  const describe = RPC.describeDeadLetters.input;
+  const describe = descriptorOf("describeDeadLetters").input;
   return [
     sample("describeDeadLetters", describe, { queue, isForPurge: true }),
     sample("describeDeadLetters", describe, { source: queue, store }),
     sample("describeDeadLetters", describe, { store, onlyDeletedSources: true }),
-    sample("peekMessages", RPC.peekMessages.input, { selection, after: "1", limit: 2 }),
+    sample("peekMessages", descriptorOf("peekMessages").input, { selection, after: "1", limit: 2 }),
     sample("cancelMessage", CancelMessageRequestSchema, letter),
-    sample("retryMessage", RPC.retryMessage.input, letter),
+    sample("retryMessage", descriptorOf("retryMessage").input, letter),
     sample("startMoveTask", StartMoveTaskRequestSchema, { selection, destination: queue }),
-    sample("deleteDeadLetters", RPC.deleteDeadLetters.input, { selection, after: "2", requestId }),
+    sample("deleteDeadLetters", descriptorOf("deleteDeadLetters").input, {
+      selection,
+      after: "2",
+      requestId,
+    }),
   ];
 }
 
 function sample(name: keyof typeof METHOD, schema: DescMessage, body: JsonObject): RpcSample {
-  const path = `${RPC[name].parent.name}/${RPC[name].name}`;
+  const path = `${descriptorOf(name).parent.name}/${descriptorOf(name).name}`;
   const binary = toBinary(schema, fromJson(schema, body));
   return { method: METHOD[name], path, schema, body, binary };
 }

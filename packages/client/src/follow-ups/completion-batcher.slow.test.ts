@@ -3,12 +3,12 @@
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import {
   decodeFrame,
+  descriptorOf,
   type ErrorCode,
   errorToDetail,
   FRAME_KIND,
   METHOD,
   methodName,
-  RPC,
 } from "@kqueuey/contract";
 import { expect, onTestFinished, test } from "vitest";
 import { textsIn } from "../../test/job-cluster.ts";
@@ -28,7 +28,7 @@ function rewrite(bytes: Uint8Array, script: Script): Uint8Array {
   const { method, payloadStart } = decodeFrame(bytes);
   const [header, payload] = [bytes.subarray(0, payloadStart), bytes.subarray(payloadStart)];
   if (method !== METHOD.completeBatch || script.entryError === undefined) return bytes;
-  const { output } = RPC.completeBatch;
+  const { output } = descriptorOf("completeBatch");
   const failed = {
     outcome: "error",
     error: errorToDetail(new KQueueyError(script.entryError, "")),

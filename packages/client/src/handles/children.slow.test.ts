@@ -1,7 +1,7 @@
 /** Tests listing and redriving the children of a parent. */
 
 import { create } from "@bufbuild/protobuf";
-import { RPC } from "@kqueuey/contract";
+import { descriptorOf } from "@kqueuey/contract";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { startJobCluster } from "../../test/job-cluster.ts";
 import { js } from "../../test/untyped.ts";
@@ -44,7 +44,7 @@ test.each([
   [{ forbidden: 1 }, "ACCESS_DENIED"],
 ])("a listing with %j yields what it has, and then throws", async (gaps, code) => {
   const { queue } = await startJobCluster();
-  const page = create(RPC.listChildren.output, { children: [{ queue: "q" }], ...gaps });
+  const page = create(descriptorOf("listChildren").output, { children: [{ queue: "q" }], ...gaps });
   const execute = vi.spyOn(QueueCalls.prototype, "execute").mockResolvedValue(page);
   onTestFinished(() => execute.mockRestore());
   const listed: Child[] = [];

@@ -1,8 +1,8 @@
 /** Builds the calls that use the generated protobuf codec, from the contract's method table. */
 import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import {
+  descriptorOf,
   METHOD,
-  RPC,
   type RpcRequestInit,
   type RpcResponse,
   type RpcSchema,
@@ -81,8 +81,9 @@ export function protobufCall<M extends ProtobufMethod>(
   request: RpcRequestInit<M>,
   { queue = queueOf(request), newFeature, hasPermit = false }: CallOverrides = {},
 ): Call<RpcResponse<M>> {
-  const input: RpcSchema<M, "input"> = RPC[method].input;
-  const output: RpcSchema<M, "output"> = RPC[method].output;
+  const descriptor = descriptorOf(method);
+  const input: RpcSchema<M, "input"> = descriptor.input;
+  const output: RpcSchema<M, "output"> = descriptor.output;
   const payload = toBinary(input, create(input, request));
   return {
     method: METHOD[method],

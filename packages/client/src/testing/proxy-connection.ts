@@ -7,6 +7,7 @@ import { create, fromBinary, toBinary } from "@bufbuild/protobuf";
 import {
   beginFrame,
   decodeFrame,
+  descriptorOf,
   encodeErrorPayload,
   FRAME_KIND,
   type Frame,
@@ -15,7 +16,6 @@ import {
   METHOD,
   type MethodName,
   methodName,
-  RPC,
   type StatusResponse,
   StatusResponseSchema,
   StreamGoAwaySchema,
@@ -259,12 +259,12 @@ function namesOf(
   method: MethodName,
 ): Pick<TestRequest, "queue" | "topic" | "requestId"> {
   if (method === "completeBatch") {
-    const { queue, entries } = fromBinary(RPC.completeBatch.input, payloadOf(frame));
+    const { queue, entries } = fromBinary(descriptorOf("completeBatch").input, payloadOf(frame));
     return { queue, requestId: entries[0]?.requestId ?? "" };
   }
   // The client does not route a request for the history by its queue, so the request counts as naming none.
   const request: object =
-    method === "getQueueHistory" ? {} : fromBinary(RPC[method].input, payloadOf(frame));
+    method === "getQueueHistory" ? {} : fromBinary(descriptorOf(method).input, payloadOf(frame));
   return {
     queue: "queue" in request ? String(request.queue) : "",
     ...("topic" in request && request.topic !== "" && { topic: String(request.topic) }),

@@ -9,6 +9,7 @@ import {
   ClusterService,
   decodeErrorPayload,
   decodeFrame,
+  descriptorOf,
   FRAME_KIND,
   InspectService,
   JobService,
@@ -16,7 +17,6 @@ import {
   type MethodName,
   PROTOCOL_VERSION,
   QueueService,
-  RPC,
   STREAM_PATH,
   StreamHelloSchema,
   TopicService,
@@ -137,7 +137,7 @@ async function callAws(
 }
 
 export function connect(name: MethodName, body: JsonObject): ApiCall {
-  const { parent, name: method } = RPC[name];
+  const { parent, name: method } = descriptorOf(name);
   return (url, key) => callHttp(`${url}/${parent.typeName}/${method}`, key, JSON.stringify(body));
 }
 
@@ -283,7 +283,7 @@ export async function callOnStream(
   name: MethodName,
   body: JsonObject,
 ): Promise<AccessOutcome> {
-  const { input } = RPC[name];
+  const { input } = descriptorOf(name);
   const payload = toBinary(input, fromJson(input, body));
   const response = new Promise<Uint8Array>((resolve) => {
     socket.once("message", (data: Buffer) => resolve(data));

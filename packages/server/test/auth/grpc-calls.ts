@@ -6,7 +6,12 @@ import {
   createGrpcWebTransport,
   Http2SessionManager,
 } from "@connectrpc/connect-node";
-import { authorizationOf, ErrorDetailSchema, type MethodName, RPC } from "@kqueuey/contract";
+import {
+  authorizationOf,
+  descriptorOf,
+  ErrorDetailSchema,
+  type MethodName,
+} from "@kqueuey/contract";
 import type { AccessOutcome, ApiCall, TestKey } from "./api-calls.ts";
 
 export function grpc(name: MethodName, body: JsonObject): ApiCall {
@@ -28,7 +33,7 @@ async function callUnary(
   name: MethodName,
   body: JsonObject,
 ): Promise<AccessOutcome> {
-  const method: DescMethodUnary = RPC[name];
+  const method: DescMethodUnary = descriptorOf(name);
   const headers = key && { authorization: authorizationOf(key) };
   try {
     await transport.unary(method, undefined, undefined, headers, fromJson(method.input, body));

@@ -3,10 +3,10 @@ import { fromBinary } from "@bufbuild/protobuf";
 import {
   decodeFrame,
   decodeReceiveResponse,
+  descriptorOf,
   FRAME_KIND,
   METHOD,
   RECEIPT_PART_BYTES,
-  RPC,
   uuidText,
 } from "@kqueuey/contract";
 import type { LeaseObserver, SentLease } from "../checks/attempts.ts";
@@ -104,7 +104,7 @@ export class LeaseTap implements LeaseObserver {
   readRequest(bytes: Uint8Array): void {
     const { kind, method, payloadStart } = decodeFrame(bytes);
     if (kind !== FRAME_KIND.request || method !== METHOD.extend) return;
-    const { entries } = fromBinary(RPC.extend.input, bytes.subarray(payloadStart));
+    const { entries } = fromBinary(descriptorOf("extend").input, bytes.subarray(payloadStart));
     for (const { receiptHandle, claim } of entries) {
       const lease = this.#byReceipt.get(receiptHandle);
       if (claim && lease !== undefined) lease.isClaimed = true;

@@ -10,9 +10,9 @@ import type { DescMethod } from "@bufbuild/protobuf";
 import { Code, ConnectError } from "@connectrpc/connect";
 import {
   checkMessage,
+  descriptorOf,
   KQueueyError,
   REQUEST_OBJECTS_MAX,
-  RPC,
   requestTooComplex,
 } from "@kqueuey/contract";
 import type { Upload } from "../../http/body-budget.ts";
@@ -38,17 +38,17 @@ const ENVELOPE_BYTES = 5;
 export const ENVELOPED_TYPE: RegExp = /^application\/(?:grpc|connect\+)/i;
 const COMPRESSED_FLAG = 1;
 
-const { send, publish, tombstone, extend, release, complete } = RPC;
-const BATCH_METHODS: ReadonlySet<DescMethod> = new Set([
-  send,
-  publish,
-  tombstone,
-  extend,
-  release,
-  complete,
-  RPC.completeBatch,
-  RPC.importMessages,
-]);
+const BATCH_METHOD_NAMES = [
+  "send",
+  "publish",
+  "tombstone",
+  "extend",
+  "release",
+  "complete",
+  "completeBatch",
+  "importMessages",
+] as const;
+const BATCH_METHODS: ReadonlySet<DescMethod> = new Set(BATCH_METHOD_NAMES.map(descriptorOf));
 /**
  * The maximum size of a JSON request that is not a batch. Such requests can have 64-bit integers, and the time to parse
  * one grows faster than the number of its digits.

@@ -1,6 +1,6 @@
 /** The handlers of all native methods that are off the hot path. Connect and the WebSocket stream both bind them. */
 import type { DescMessage, DescMethodUnary, Message, MessageInitShape } from "@bufbuild/protobuf";
-import { RPC, type SchemaMethod } from "@kqueuey/contract";
+import { descriptorOf, type SchemaMethod } from "@kqueuey/contract";
 import type { Broker } from "../../broker/broker.ts";
 import { ADMINISTRATION_HANDLERS } from "./administration.ts";
 import type { Caller } from "./caller.ts";
@@ -37,6 +37,9 @@ export function bindHandlers<T>(
   bind: (method: DescMethodUnary, handle: UntypedHandler) => T,
 ): Readonly<Record<SchemaMethod, T>> {
   const names = Object.keys(HANDLERS).filter((name): name is SchemaMethod => name in HANDLERS);
-  const entries = names.map((name) => [name, bind(RPC[name], HANDLERS[name] as UntypedHandler)]);
+  const entries = names.map((name) => [
+    name,
+    bind(descriptorOf(name), HANDLERS[name] as UntypedHandler),
+  ]);
   return Object.fromEntries(entries);
 }
