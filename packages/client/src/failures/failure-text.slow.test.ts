@@ -1,5 +1,5 @@
 /** Tests the text that is stored as `lastError`: it identifies the error and contains no secrets. */
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { startJobCluster } from "../../test/job-cluster.ts";
 import { DeadLetter, type MessageHandler, type WorkOptions } from "../index.ts";
 import { startTestCluster } from "../testing/index.ts";
@@ -54,6 +54,7 @@ test.each([
   ['{\\"password\\":\\"a b\\"}', '{\\"password\\":\\"…"}'],
   ['{"url":"amqp:\\/\\/mail:a@broker\\/main"}', '{"url":"amqp://…@broker\\/main"}'],
   ["open mail:a@b@tcp(db:3306)/main", "open mail:…@tcp(db:3306)/main"],
+  ["401 for Bearer\n\tx", "401 for Bearer …"],
   ["Cookie: a=1; session=2", "Cookie: …"],
   ["dump --password x --all", "dump --password … --all"],
 ])("the secret in %s is redacted, and a second pass changes nothing", (text, stored) => {
@@ -82,6 +83,24 @@ test.for<[string, MessageHandler, WorkOptions?]>([
   await kq.advance("1m");
   const [dead] = await client.queue("q.dead").receive();
   expect(dead?.lastError).toBe("no route to amqp://…@broker");
+});
+
+test("a worker scans a harmless reason once, as the node does, and neither replaces in it", async () => {
+  const { kq, client, queue } = await startJobCluster({ attempts: 1 });
+  const reason = "Error: no such order";
+  await queue.send("x");
+  const spies = [vi.spyOn(String.prototype, "search"), vi.spyOn(String.prototype, "replace")];
+  queue.work(throwing(new Error("no such order")), { onError: () => undefined });
+  await kq.advance("1s");
+  const counts = spies.map(
+    ({ mock }) =>
+      mock.calls.filter(
+        ([pattern], at) => mock.contexts[at] === reason && /bearer/.test(String(pattern)),
+      ).length,
+  );
+  vi.restoreAllMocks();
+  const [dead] = await client.queue("q.dead").receive();
+  expect([dead?.lastError, ...counts]).toEqual([reason, 2, 0]);
 });
 
 test("a long error is truncated at a character boundary", () => {

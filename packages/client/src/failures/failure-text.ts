@@ -19,12 +19,14 @@ const ERRORS_MAX = 5;
  * accepts any thrown value and never throws.
  */
 export function failureText(error: unknown): string {
-  return storedReason(summarise(error));
+  return storedReason(unredactedSummary(error));
 }
 
 /** Returns a failure reason as the cluster stores it: redacted, on one line and truncated. */
 export function storedReason(reason: string): string {
-  return truncateFailure(redactedReason(reason));
+  const line = truncateFailure(redactedReason(reason));
+  // Joining the lines can complete the form of a secret, such as a token on the line after "Bearer".
+  return line === reason ? line : truncateFailure(redact(line));
 }
 
 /** Redacts a failure reason, and leaves its line breaks and its truncation to the cluster. */
@@ -53,8 +55,11 @@ export function stackFrames(error: unknown): string | undefined {
   }
 }
 
-/** Joins the descriptions of an error and its causes, and skips those that the text already contains. */
-function summarise(error: unknown): string {
+/**
+ * Joins the descriptions of an error and its causes, and skips those that the text already contains. The result may
+ * have secrets, so it must pass through `storedReason`.
+ */
+export function unredactedSummary(error: unknown): string {
   const errors = [error];
   let text = "";
   try {
