@@ -4,7 +4,7 @@
  * decoder checks for errors only once, at the end.
  */
 import { assert } from "./assert.ts";
-import { decodeUtf8, encodeUtf8 } from "./utf8.ts";
+import { decodeUtf8, encodeUtf8Transiently } from "./utf8.ts";
 
 /** Strings up to this length have a one-byte length prefix and use a fast path if they are ASCII. */
 const SHORT_TEXT = 64;
@@ -108,7 +108,8 @@ export class ByteWriter {
 
   /** A varint length in bytes, then the text in UTF-8. */
   text(value: string): void {
-    if (value.length > SHORT_TEXT || !this.#shortAscii(value)) this.blob(encodeUtf8(value));
+    if (value.length > SHORT_TEXT || !this.#shortAscii(value))
+      this.blob(encodeUtf8Transiently(value));
   }
 
   /**

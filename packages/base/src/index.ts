@@ -64,6 +64,6 @@ export { between, Prng } from "./prng.ts";
 export { RecentMap } from "./recent-map.ts";
 export { Ring } from "./ring.ts";
 export { TransientMap } from "./transient-map.ts";
-export { decodeUtf8, encodeUtf8 } from "./utf8.ts";
+export { decodeUtf8, encodeUtf8, encodeUtf8Transiently } from "./utf8.ts";
 export { NEW_WORK_WAITS, type WaitLimits, WorkQueue } from "./work-queue.ts";
 export { assertWriterRanges } from "./writer-ranges.ts";

@@ -246,10 +246,11 @@ export function appendMovedMessage(
     core.pool.ensureLeaseRow(page, position);
     page.setLease(position, { token: 0, leaseMs: 0, firstReceived: arrival.firstReceived, count });
   }
-  if (arrival.failure !== "") storeFailure(core, page, position, arrival.failure);
   const isRedriven = core.rules.marksRedrivenAttempts && origin.source === 0 && count === 0;
   const job = arrivingJob(core, queue, isRedriven ? redrivenJob(arrival.job) : arrival.job);
   if (job !== undefined) attachJob(core, page, position, job);
+  // The reason follows the attempts, so that the page does not first store a second copy of it.
+  if (arrival.failure !== "") storeFailure(core, page, position, arrival.failure);
   resumeJob(core, { page, position });
 }
 

@@ -205,13 +205,14 @@ export function deleteMessage(core: Core, page: QueuePage, position: number): vo
 /** Removes a detached message from this queue without releasing its body, which a moved message still needs. */
 export function removeMessage(core: Core, page: QueuePage, position: number): void {
   const queue = page.queue;
+  // The reason goes first, or the page would restore it from the attempts that are removed with the job record.
+  queue.failures.delete(page.firstSequence + position);
   if (page.jobs !== undefined) releaseJob(core, page, position);
   if (queue.fifo !== undefined) leaveGroup(core, page, position);
   else if (isOfTenant(page, position)) queue.fair?.tenants.release(page.group(position));
   page.setState(position, STATE.dead);
   if (queue.countsInTable.size > 0) queue.countsInTable.delete(page.firstSequence + position);
   if (queue.sources !== undefined) tallySource(page, position, -1);
-  queue.failures.delete(page.firstSequence + position);
   queue.bodyBytes -= sizeOfClass(page.sizeClass(position));
   page.live -= 1;
   core.stored -= 1;

@@ -8,6 +8,7 @@ import {
   countAttempts,
   decodeAttempts,
   encodeAttempts,
+  isLastFailure,
   lastAttempt,
   markBeforeRedrive,
   packedBytes,
@@ -73,6 +74,7 @@ test("packed attempts keep every detail, and are the same after a checkpoint", (
   const property = fc.property(templates, steps, (reasons, failures) => {
     let attempts = "";
     let model: Attempt[] = [];
+    const isLast = (failure: string): boolean => isLastFailure(attempts, failure);
     for (const { number, failedAtMs, template, edits, isRedriven } of failures) {
       let failure = reasons[template] ?? "";
       for (const [at, removed, added] of edits)
@@ -81,6 +83,11 @@ test("packed attempts keep every detail, and are the same after a checkpoint", (
       attempts = withAttempt(attempts, { number, failedAtMs, failure });
       // Like every command and checkpoint, the packed form has U+FFFD in place of a lone surrogate.
       const stored = decodeUtf8(encodeUtf8(failure)) ?? "";
+      expect([stored, `${stored}.`, `.${stored.slice(1)}`].map(isLast)).toEqual([
+        true,
+        false,
+        stored.startsWith("."),
+      ]);
       model = [...model, { number, failedAtMs, failure: stored }].slice(-ATTEMPTS_MAX);
       if (!isRedriven) continue;
       attempts = markBeforeRedrive(attempts);

@@ -12,7 +12,14 @@
  *
  * Packing loses nothing, and no replicated decision may depend on the size of the packed form.
  */
-import { assert, ByteReader, ByteWriter, decodeUtf8, encodeUtf8, must } from "@kqueuey/base";
+import {
+  assert,
+  ByteReader,
+  ByteWriter,
+  decodeUtf8,
+  encodeUtf8Transiently,
+  must,
+} from "@kqueuey/base";
 import { ATTEMPTS_MAX, FAILURE_BYTES_MAX } from "../limits.ts";
 import { applyDifference, beginsAlike, tryWriteDifference } from "./byte-difference.ts";
 
@@ -58,7 +65,7 @@ export function withAttempt(
   packed: PackedAttempts,
   { number, failedAtMs, failure }: Omit<Attempt, "isBeforeRedrive">,
 ): PackedAttempts {
-  const reason = encodeUtf8(failure);
+  const reason = encodeUtf8Transiently(failure);
   assert(reason.length <= FAILURE_BYTES_MAX, "a failure reason must have been validated");
   const rows = readRows(packed, ATTEMPTS_MAX - 1);
   beginOutput(rows.length + 1);
@@ -95,6 +102,24 @@ export function packedBytes(packed: PackedAttempts): number {
 export function lastAttempt(packed: PackedAttempts): Attempt | undefined {
   const row = packed === "" ? undefined : readRows(packed, 1)[0];
   return row && decodeRow(row);
+}
+
+/** Returns whether `failure` is the reason of the newest attempt. Unlike `lastAttempt`, it unpacks nothing. */
+export function isLastFailure(packed: PackedAttempts, failure: string): boolean {
+  if (packed === "") return false;
+  // The reason follows the count, the varint of the number, the time and the size.
+  let at = 1;
+  while (byteAt(packed, at) >= 0x80) at += 1;
+  at += 1 + 6 + 2;
+  const size = byteAt(packed, at - 2) | (byteAt(packed, at - 1) << 8);
+  const reason = encodeUtf8Transiently(failure);
+  if (reason.length !== size) return false;
+  for (let i = 0; i < size; i++) if (reason[i] !== byteAt(packed, at + i)) return false;
+  return true;
+}
+
+function byteAt(packed: PackedAttempts, at: number): number {
+  return (packed.charCodeAt(at >>> 1) >>> (8 * (at & 1))) & 0xff;
 }
 
 /** Returns all attempts, oldest first. */

@@ -2,7 +2,11 @@
 
 import { assert, type ByteWriter, must } from "@kqueuey/base";
 import type { LevelRules } from "../../format/level-rules.ts";
-import { lastAttempt, type PackedAttempts } from "../../format/messages/failed-attempts.ts";
+import {
+  isLastFailure,
+  lastAttempt,
+  type PackedAttempts,
+} from "../../format/messages/failed-attempts.ts";
 import type { Job } from "../../format/messages/job-record.ts";
 import { sizeOfClass } from "../../format/messages/size-class.ts";
 import { MARK, type Mark, UNIT_KIND, type Unit, unitKey } from "../units/units.ts";
@@ -389,10 +393,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
   failure(position: number): string {
     if ((this.flags(position) & FLAG_FAILED) === 0) return "";
     const stored = this.queue.failures.get(this.firstSequence + position) ?? "";
-    return stored === IN_LAST_ATTEMPT ? this.#lastAttemptFailure(position) : stored;
-  }
-
-  #lastAttemptFailure(position: number): string {
+    if (stored !== IN_LAST_ATTEMPT) return stored;
     return lastAttempt(this.attempts(position))?.failure ?? "";
   }
 
@@ -404,7 +405,7 @@ export class Page<Owner extends PageOwner = PageOwner> implements Unit {
       return;
     }
     this.setFlag(position, FLAG_FAILED);
-    const isInLastAttempt = failure === this.#lastAttemptFailure(position);
+    const isInLastAttempt = isLastFailure(this.attempts(position), failure);
     this.queue.failures.set(sequence, isInLastAttempt ? IN_LAST_ATTEMPT : failure);
   }
 
