@@ -425,7 +425,10 @@ const WORKFLOW_BUGS: readonly PlantedBug[] = [
         file: "queue/src/apply/follow-ups/complete.ts",
         find: ' || isDropped) return "gone";',
         replace: ` || isDropped) {
-    for (const each of route(core, queue, completion.messages)) if (each.local) storeLocally(core, queue, each);
+    for (const each of completion.messages) {
+      const local = core.queues.get(each.target);
+      if (local && local.sealedAtMs === undefined && !local.topic) storeLocally(core, queue, { ...each, local });
+    }
     return "gone";
   }`,
       },

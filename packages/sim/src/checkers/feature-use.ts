@@ -22,6 +22,10 @@ const FEATURES: Readonly<Record<string, Evidence>> = {
   jobs: hasMessage(({ queue }) => queue.name.startsWith(JOB_QUEUE_PREFIX)),
   topics: hasCopy(() => true),
   partitions: hasMessage(({ queue }) => isPartition(queue)),
+  "follow-up messages that stay in their partition": hasMessage(
+    ({ queue, body, isMoved, departures }) =>
+      isPartition(queue) && body.startsWith("follow-up-") && !isMoved && departures.length === 0,
+  ),
   "FIFO queues": hasMessage(({ queue }) => queue.fifo !== undefined),
   "fair queues": ({ fairRules }) => fairRules.choices.length > 0,
   "dead letters": hasMessage(({ source }) => source !== 0),

@@ -19,7 +19,7 @@ import {
   SETTLED,
   type StoredMessage,
 } from "../../format/commands/outcome.ts";
-import { queueId, sequence } from "../../format/ids.ts";
+import { sequence } from "../../format/ids.ts";
 import { OUTBOX_FOLLOW_UPS_MAX } from "../../format/limits.ts";
 import { jobFor, PLAIN_JOB } from "../../format/messages/job-record.ts";
 import { copyOptions } from "../../format/messages/message-options.ts";
@@ -39,6 +39,7 @@ import { deleteMessage, detach } from "../messages/state-transitions.ts";
 import { joinOccupant } from "../messages/unique-slots.ts";
 import { linkLast } from "../order/fifo.ts";
 import { putOutbox } from "../outbox/outbox.ts";
+import { sharesRoute } from "../partitions/sealed.ts";
 import { storeResult } from "../results/results.ts";
 import {
   append,
@@ -113,7 +114,7 @@ function completeDelivery(core: Core, queue: QueueState, completion: Completion)
   const messages =
     completion.messages.length === 0
       ? []
-      : route(core, queue, withHeir(found, completion.messages));
+      : route(core, found, withHeir(found, completion.messages));
   const rejection = messages.length === 0 ? undefined : findRejection(core, queue, messages);
   if (rejection !== undefined) return rejection;
   core.touch(queue);
@@ -131,28 +132,40 @@ function completeDelivery(core: Core, queue: QueueState, completion: Completion)
 }
 
 /** All messages for one target take the same route, so that they stay in order. */
-function route(core: Core, source: QueueState, messages: readonly FollowUp[]): readonly Routed[] {
+function route(
+  core: Core,
+  acknowledged: Located,
+  messages: readonly FollowUp[],
+): readonly Routed[] {
   const locals = new Map<number, QueueState | undefined>();
   return messages.map((message) => {
     const { target, isFifo, options, offset, length } = message;
-    if (!locals.has(target)) locals.set(target, localTarget(core, source, target, messages));
+    if (!locals.has(target)) locals.set(target, localTarget(core, acknowledged, target, messages));
     return { local: locals.get(target), target, isFifo, options, offset, length };
   });
 }
 
-/** Returns a target if it is in this Raft group, has not been partitioned, and can store its messages now. */
+/**
+ * Returns the queue in this Raft group that can store a target's messages now. Of a partitioned target, that can only
+ * be the partition of the acknowledged message, because this group knows nothing of the other partitions.
+ */
 function localTarget(
   core: Core,
-  source: QueueState,
+  acknowledged: Located,
   id: number,
   messages: readonly FollowUp[],
 ): QueueState | undefined {
-  const queue = core.queues.get(id);
+  const source = acknowledged.page.queue;
+  const isOwnPartition =
+    id !== source.id && id === source.publicId && core.rules.followUpsStayInPartition;
+  const queue = isOwnPartition ? source : core.queues.get(id);
   if (queue === undefined || queue.sealedAtMs !== undefined) return undefined;
   // Only the courier can evaluate the filters of a topic.
   if (queue.topic !== undefined) return undefined;
   const own = messages.filter(({ target }) => target === id);
   if (own.some(isKeyedFollowUp)) return undefined;
+  if (isOwnPartition && !own.every(({ options }) => sharesRoute(acknowledged, options)))
+    return undefined;
   if (!core.rules.followUpsIgnoreLength) return queue;
   // The messages must not overtake those that have had to wait.
   if (source.lanes?.has(id) === true) return undefined;
@@ -207,6 +220,5 @@ function storeLocally(core: Core, source: QueueState, message: Routed): StoredMe
     findOriginalId(core, target, message.options) ?? joinOccupant(core, target, message.options);
   if (original !== undefined) return original;
   countFlow(core.flowTallies, source, target.publicId, message.length);
-  const stored = storeMessage(core, target, message);
-  return { queueId: queueId(message.target), sequence: sequence(stored) };
+  return { queueId: target.id, sequence: sequence(storeMessage(core, target, message)) };
 }

@@ -11,6 +11,7 @@ import { KEY_WORDS, keyText, readKey } from "../../format/keys.ts";
 import type { RoutingKeys } from "../../format/routing/key-routes.ts";
 import type { Core } from "../../state/core.ts";
 import { KEY_WINDOW_MS } from "../../state/dedup/dedup-key-archive.ts";
+import type { Located } from "../../state/message-location.ts";
 import type { QueueState } from "../../state/queue.ts";
 import { supersedeSlotResult } from "../results/results.ts";
 
@@ -57,6 +58,22 @@ function keepsSlot(queue: QueueState, slot: string): boolean {
     const page = queue.find(sequence);
     return !queue.keepsGroups || page?.group(sequence - page.firstSequence) === 0;
   });
+}
+
+/**
+ * Whether a new message without a deduplication key may be stored in the partition of an existing one, unless that
+ * partition is sealed. It may if it has no routing key, or only those of the existing message, which every older
+ * generation has therefore turned away. An older generation may know the deduplication id of any FIFO message.
+ */
+export function sharesRoute({ page, position }: Located, { groupKey, slot }: RoutingKeys): boolean {
+  const { fifo, fair } = page.queue;
+  if (fifo !== undefined) return false;
+  if (slot !== undefined && slot !== page.job(position)?.slot) return false;
+  const group = page.group(position);
+  // A slot without a group has another route than the same slot in a group, if a generation is divided by group.
+  if (groupKey === undefined) return slot === undefined || group === 0;
+  readKey(groupKey, 0, key);
+  return group > 0 && fair?.tenants.find(key) === group;
 }
 
 /** Whether a sealed partition reports a result for a slot, which a message that it turns away would make outdated. */
