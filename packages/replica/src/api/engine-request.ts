@@ -111,7 +111,7 @@ export interface ResultRequest {
   readonly waitMs: number;
 }
 
-/** Like a `ResultRequest` for each id, but it ends with the first replies. It needs a single partition. */
+/** Like a `ResultRequest` for each id, but it ends with the first replies. */
 export interface ResultsRequest extends Pick<ResultRequest, "queueId" | "waitMs"> {
   readonly kind: "results";
   readonly ids: readonly Uint8Array[];

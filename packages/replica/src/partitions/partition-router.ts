@@ -12,7 +12,7 @@ import {
   type QueueMachine,
   validateCommand,
 } from "@kqueuey/queue";
-import type { RequestHandle, ResultRequest } from "../api/engine-request.ts";
+import type { RequestHandle, ResultRequest, ResultsRequest } from "../api/engine-request.ts";
 import {
   type CommandRequest,
   type EngineReply,
@@ -29,6 +29,7 @@ import { findResult } from "./find-result.ts";
 import { type PartitionDeps, PartitionedCall } from "./partitioned-call.ts";
 import { Poll, PollLine } from "./poll-line.ts";
 import { ReportedDuplicates } from "./reported-duplicates.ts";
+import { ResultLookups } from "./result-lookups.ts";
 import { SlotChange } from "./slot-change.ts";
 import { SplitSend } from "./split-send.ts";
 import { StandardSend } from "./standard-send.ts";
@@ -127,14 +128,17 @@ export class PartitionRouter {
     if (request.kind === "receive") this.#receive(request, open);
     else if (request.kind === "command") this.#send(request, open());
     else if (request.kind === "describe") describePartitions(this.#deps, open(), request.queueId);
-    else if (request.kind === "result") this.#findResult(open(), request);
+    else if (request.kind === "result" || request.kind === "results")
+      this.#findResult(open(), request);
     else done(MALFORMED);
     return handle;
   }
 
-  #findResult(call: PartitionedCall, request: ResultRequest): void {
+  #findResult(call: PartitionedCall, request: ResultRequest | ResultsRequest): void {
     const epoch = this.#pollEpoch;
-    findResult(this.#deps, call, request, () => epoch === this.#pollEpoch);
+    const mayWait = (): boolean => epoch === this.#pollEpoch;
+    if (request.kind === "result") findResult(this.#deps, call, request, mayWait);
+    else new ResultLookups(call).start(this.#deps, request, mayWait);
   }
 
   /** Cancels a call whose caller has gone. */

@@ -6,7 +6,7 @@ import type { EngineReply, FoundResult } from "../api/engine-request.ts";
 import type { Ticket } from "../api/ticket.ts";
 
 /** A reply takes no further result once its results have this size. */
-export const RESULTS_BYTES_MAX: number = 256 * 1_024;
+const RESULTS_BYTES_MAX = 256 * 1_024;
 
 /** The waits of one request. */
 export class ResultBatch {
@@ -30,7 +30,7 @@ export class ResultBatch {
   add({ origin }: Ticket): Ticket {
     const index = this.tickets.length;
     const ticket: Ticket = {
-      reply: (reply) => this.#record(index, reply),
+      reply: (reply) => this.record(index, reply),
       cancelled: false,
       origin,
       receive: 0,
@@ -39,7 +39,8 @@ export class ResultBatch {
     return ticket;
   }
 
-  #record(index: number, reply: EngineReply): void {
+  /** Records the reply for the request's id at `index`. */
+  record(index: number, reply: EngineReply): void {
     if (reply.kind === "result" && this.#bytes < RESULTS_BYTES_MAX) {
       this.#found.push({ index, result: reply.result });
       this.#bytes += (reply.result?.value.length ?? 0) + (reply.result?.places?.states.length ?? 0);

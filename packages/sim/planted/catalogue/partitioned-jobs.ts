@@ -124,6 +124,62 @@ export const PARTITIONED_JOB_BUGS: readonly PlantedBug[] = [
     seedsMax: 6,
   },
   {
+    name: "sealed-partition-stores-its-follow-ups",
+    promise: "a sealed partition stores no follow-up message that it would turn away",
+    patches: [
+      {
+        file: "queue/src/apply/follow-ups/complete.ts",
+        find: "queue.sealedAtMs !== undefined",
+        replace: "(queue.sealedAtMs !== undefined && !isOwnPartition)",
+      },
+    ],
+    caughtBy: ["job-state"],
+    plan: (plan) => withPartitionedJobs(plan, { jobRates: { followUp: 4_000, slot: 0 } }),
+    seedsMax: 6,
+  },
+  {
+    name: "follow-up-ignores-the-route-of-its-slot",
+    promise: "a slot is in one partition at a time",
+    patches: [
+      {
+        file: "queue/src/apply/partitions/sealed.ts",
+        find: "if (slot !== undefined && slot !== page.job(position)?.slot) return false;",
+        replace: "",
+      },
+    ],
+    caughtBy: ["job-state"],
+    plan: (plan) => withPartitionedJobs(plan, { jobRates: { followUp: 4_000, slot: 5_000 } }),
+    seedsMax: 6,
+  },
+  {
+    name: "follow-up-ignores-the-route-of-its-group",
+    promise: "a limited message group is in one partition at a time",
+    patches: [
+      {
+        file: "queue/src/apply/partitions/sealed.ts",
+        find: "return group > 0 && fair?.tenants.find(key) === group;",
+        replace: "return true;",
+      },
+    ],
+    caughtBy: ["job-state"],
+    plan: (plan) => withPartitionedJobs(plan, { jobRates: { followUp: 4_000, slot: 0 } }),
+    seedsMax: 6,
+  },
+  {
+    name: "shared-lookup-takes-the-result-of-another",
+    promise: "each of the lookups that share a request gets the status of its own message",
+    patches: [
+      {
+        file: "replica/src/partitions/result-lookups.ts",
+        find: "const own = replies[index];",
+        replace: "const own = replies[index] ?? replies.find((each) => each !== undefined);",
+      },
+    ],
+    caughtBy: ["results"],
+    plan: (plan) => withPartitionedJobs(plan, { jobRates: { result: 10_000 } }),
+    seedsMax: 6,
+  },
+  {
     name: "result-stays-dead-after-a-retry",
     promise: "a result follows its message to a newer partition",
     patches: [

@@ -70,7 +70,11 @@ export function responseOf(reply: EngineReply, triedBefore: boolean): ClientResp
       return reply.result === undefined
         ? { kind: "rejected", reason: "queue-not-found" }
         : resultResponse(reply.result);
-    case "results":
+    case "results": {
+      // The reply may have only the result of the message's companion.
+      const own = reply.found.find(({ index }) => index === 0);
+      return own ? responseOf({ kind: "result", result: own.result }, false) : { kind: "unknown" };
+    }
     case "tasks":
     case "watched":
     case "applied":

@@ -4,11 +4,10 @@
  * others, so neither a slow job nor an unavailable partition delays a result.
  */
 
-import { must, NEW_WORK_WAITS } from "@kqueuey/base";
+import { must } from "@kqueuey/base";
 import { describeOutOfRange, JOB_LIMITS, KQueueyError } from "@kqueuey/contract";
 import { PARTIAL_SEARCH, type ResultView } from "@kqueuey/queue";
-import { mayHaveReturned, RESULTS_BYTES_MAX } from "@kqueuey/replica";
-import type { Host } from "../../host/host-port.ts";
+import { mayHaveReturned } from "@kqueuey/replica";
 import type { CallContext } from "../call-context.ts";
 import { withChildSignal } from "../call-signal.ts";
 import { callEngine, queueNotFound, unexpectedReply } from "../calls/engine-call.ts";
@@ -45,10 +44,8 @@ export async function readResults(
     withChildSignal(context.signal, (signal) => {
       const call = { context: { ...context, signal }, queue, location };
       if (query.slot !== undefined) return lookUpSlot(calls, call, query, query.slot);
-      if (messages.length > 1 && location.partitions === undefined)
-        return lookUpBatch(calls, call, query, messages);
-      const lookups = messages.map((message) => lookUp(calls, call, query, message));
-      return firstResults(calls.host, lookups);
+      if (messages.length > 1) return lookUpBatch(calls, call, query, messages);
+      return Promise.all(messages.map((message) => lookUp(calls, call, query, message)));
     }),
   );
 }
@@ -79,7 +76,6 @@ async function lookUpBatch(
   });
   if (reply.kind !== "results") throw unexpectedReply(reply);
   return firstResults(
-    calls.host,
     reply.found.map(({ index, result }) =>
       toJobResult(calls, call, query, { result, ...must(messages[index], "a requested id") }),
     ),
@@ -144,42 +140,29 @@ async function toJobResult(
   };
 }
 
-/**
- * Collects the lookups that end together with the first one. Rejects if all of those fail. After an overloaded leader
- * has refused a lookup, the admitted ones get time to end, because every retry could otherwise cancel them again.
- */
-function firstResults(host: Host, lookups: readonly Promise<JobResult>[]): Promise<JobResult[]> {
+/** Collects the lookups that end together with the first one. Rejects if all of those fail. */
+function firstResults(lookups: readonly Promise<JobResult>[]): Promise<JobResult[]> {
   return new Promise((resolve, reject) => {
     const results: JobResult[] = [];
     let firstError: unknown;
-    let bytes = 0;
     let ended = 0;
-    let isEnding = false;
-    let cancelTimer: (() => void) | undefined;
     const respond = (): void => {
-      cancelTimer?.();
       if (results.length > 0) resolve([...results]);
       else reject(firstError);
     };
-    const onEnd = (isRefused = false): void => {
+    const onEnd = (): void => {
       ended += 1;
       if (ended === lookups.length) respond();
-      else if (isEnding) return;
-      else if (isRefused) cancelTimer ??= host.after(NEW_WORK_WAITS.waitMs, respond);
-      else {
-        isEnding = true;
-        // One run of the engine ends many lookups, whose promise callbacks all run before the next tick.
-        process.nextTick(respond);
-      }
+      // One run of the engine ends many lookups, whose promise callbacks all run before the next tick.
+      else if (ended === 1) process.nextTick(respond);
     };
     const onResult = (found: JobResult): void => {
-      if (bytes < RESULTS_BYTES_MAX) results.push(found);
-      bytes += found.result?.length ?? 0;
+      results.push(found);
       onEnd();
     };
     const onError = (error: unknown): void => {
       firstError ??= error;
-      onEnd(KQueueyError.is(error) && error.details["resource"] === "cpu");
+      onEnd();
     };
     for (const lookup of lookups) lookup.then(onResult, onError);
   });

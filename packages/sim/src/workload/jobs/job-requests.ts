@@ -111,17 +111,29 @@ export function sendJobsRequest(
   };
 }
 
+/** The lookup of one message. The history records nothing about a companion, which only shares the request. */
+interface ResultLookup {
+  readonly messageId: MessageId;
+  readonly companion?: MessageId | undefined;
+  readonly waitMs: number;
+}
+
 /** Builds the lookup of a message's status. `secret` is that of the cluster, from which it derives message ids. */
 export function resultRequest(
   queue: KnownQueue,
-  { messageId, waitMs }: { readonly messageId: MessageId; readonly waitMs: number },
+  { messageId, companion, waitMs }: ResultLookup,
   secret: Parameters<typeof messageIdRange>[0],
 ): Request {
-  const [partition = 0, number = 0] = String(messageId).split("/").map(Number);
-  const id = messageIdRange(secret, queueId(partition), { first: sequence(number), count: 1 });
+  const bytesOf = (id: MessageId): Uint8Array => {
+    const [partition = 0, number = 0] = String(id).split("/").map(Number);
+    return messageIdRange(secret, queueId(partition), { first: sequence(number), count: 1 });
+  };
   return {
     operation: { kind: "result", queue: queue.name, messageId, waitMs },
-    request: { kind: "result", queueId: queue.id, id, waitMs },
+    request:
+      companion === undefined
+        ? { kind: "result", queueId: queue.id, id: bytesOf(messageId), waitMs }
+        : { kind: "results", queueId: queue.id, ids: [messageId, companion].map(bytesOf), waitMs },
     group: queue.jobs?.isPartitionable === true ? PARTITIONED : queue.group,
   };
 }

@@ -19,6 +19,8 @@ export class JobSender {
   readonly #context: WorkloadContext;
   readonly #client: Client;
   readonly #maker: JobMaker;
+  /** The message that was last looked up in each queue that may have partitions. */
+  readonly #lastSought = new Map<number, MessageId>();
   acknowledged = 0;
 
   constructor(context: WorkloadContext, client: Client, maker: JobMaker) {
@@ -112,6 +114,12 @@ export class JobSender {
     context.later(pauseMs, () =>
       context.submit(this.#client, request, () => this.#awaitResult(queue, messageId, laterMs)),
     );
+    if (queue.jobs?.isPartitionable !== true) return;
+    const companion = this.#lastSought.get(queue.id);
+    this.#lastSought.set(queue.id, messageId);
+    if (companion === undefined || companion === messageId) return;
+    const shared = resultRequest(queue, { messageId, companion, waitMs }, secret);
+    context.later(pauseMs, () => context.submit(this.#client, shared, () => undefined));
   }
 }
 
