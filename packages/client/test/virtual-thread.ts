@@ -1,6 +1,7 @@
 /** Runs the renewal thread in virtual time. Its requests succeed without reaching the cluster, and are recorded. */
 import type { Transport } from "../src/api/transport.ts";
 import { noop } from "../src/async/noop.ts";
+import { Pulse } from "../src/async/pulse.ts";
 import { StandbyRenewer } from "../src/leases/standby-renewer.ts";
 import { THREAD_HOST, type ThreadHost } from "../src/leases/thread-host.ts";
 import type { FromThread, ToThread } from "../src/leases/thread-messages.ts";
@@ -11,7 +12,10 @@ interface VirtualThread {
   readonly main: { isBlocked: boolean };
   /** The length that each of the thread's renewals has requested for its first lease. */
   readonly threadRenewals: readonly number[];
-  readonly counts: Record<"starts" | "ends" | "checks" | "heartbeats" | "cancelledPolls", number>;
+  readonly counts: Record<
+    "starts" | "ends" | "checks" | "wakes" | "heartbeats" | "cancelledPolls",
+    number
+  >;
 }
 
 /** Returns a transport whose clients have a renewal thread. */
@@ -20,8 +24,9 @@ export function withVirtualThread(direct: Transport): VirtualThread {
   const main = { isBlocked: false };
   const schedule: ThreadHost["schedule"] = (ms, run) =>
     direct.timers.schedule(ms, () => void (main.isBlocked || run()));
+  const pulse = new Pulse({ nowMs, schedule });
   const threadRenewals: number[] = [];
-  const counts = { starts: 0, ends: 0, checks: 0, heartbeats: 0, cancelledPolls: 0 };
+  const counts = { starts: 0, ends: 0, checks: 0, wakes: 0, heartbeats: 0, cancelledPolls: 0 };
   const start: ThreadHost["start"] = ({ memory }) => {
     counts.starts += 1;
     const [inbox, outbox]: [ToThread[], FromThread[]] = [[], []];
@@ -48,7 +53,11 @@ export function withVirtualThread(direct: Transport): VirtualThread {
     return {
       post: (message) => void inbox.push(message),
       receive: () => outbox.shift(),
-      wake: run,
+      wake: () => {
+        counts.wakes += 1;
+        cancelSleep();
+        cancelSleep = direct.timers.schedule(0, run);
+      },
       close: () => {
         counts.ends += 1;
         cancelSleep();
@@ -62,7 +71,11 @@ export function withVirtualThread(direct: Transport): VirtualThread {
       counts.heartbeats += 1;
       return schedule(ms, run);
     },
+    onPulse: (run) => {
+      counts.heartbeats += 1;
+      return pulse.onPulse(run, false);
+    },
   };
-  const transport = { ...direct, timers: { nowMs, schedule }, [THREAD_HOST]: host };
+  const transport = { ...direct, timers: { nowMs, wallMs: nowMs, schedule }, [THREAD_HOST]: host };
   return { transport, main, threadRenewals, counts };
 }

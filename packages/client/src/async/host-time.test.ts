@@ -1,4 +1,5 @@
 /** Tests that the host clock and its timers count the time during which the machine was suspended. */
+import { AsyncLocalStorage } from "node:async_hooks";
 import { afterEach, describe, expect, test, vi } from "vitest";
 import { HostTime } from "./host-time.ts";
 
@@ -121,5 +122,30 @@ describe("HostTime.schedule", () => {
     const { ended } = schedule(60_000);
     vi.advanceTimersByTime(60_000);
     expect(ended).toHaveBeenCalledOnce();
+  });
+});
+
+describe("HostTime.onPulse", () => {
+  test("the pulse has no asynchronous context of the call that started it", async () => {
+    const time = new HostTime();
+    const storage = new AsyncLocalStorage<string>();
+    const store = await new Promise((resolve) => {
+      storage.run("a request", () => time.onPulse(() => resolve(storage.getStore())));
+    });
+    expect(store).toBeUndefined();
+  });
+
+  test("fake timers control only what was started under them, and their removal stops nothing else", async () => {
+    const time = new HostTime();
+    const [real, fake] = [vi.fn(), vi.fn()];
+    time.onPulse(real);
+    vi.useFakeTimers();
+    time.onPulse(fake);
+    time.schedule(60_000, vi.fn());
+    vi.advanceTimersByTime(1_000);
+    expect([real.mock.calls.length, fake.mock.calls.length]).toEqual([0, 1]);
+    vi.useRealTimers();
+    await new Promise<void>((resolve) => time.onPulse(resolve));
+    expect(real).toHaveBeenCalledOnce();
   });
 });

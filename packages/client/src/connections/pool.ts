@@ -152,6 +152,12 @@ export class Pool {
     return Math.max(this.#featureLevel, ...levels);
   }
 
+  /** The longest spread that a connected node has stated. */
+  get statedSpreadMs(): number {
+    const nodes = [...this.#nodes.values()];
+    return Math.max(0, ...nodes.map(({ connection }) => connection?.statedSpreadMs ?? 0));
+  }
+
   /** Returns the error that makes waiting for a connection pointless: a rejected access key, or a TLS failure. */
   configurationError(): KQueueyError | undefined {
     const hasAccessKey = this.#config.authorization !== undefined;

@@ -65,6 +65,11 @@ export class SilenceDetector {
     this.#silentChecks = 0;
   }
 
+  /** Stops the checks now if the next one would only do that, which saves the process a wake-up. */
+  stopIfUnneeded(): void {
+    if (this.#cancelTimer !== undefined && !this.#deps.isNeeded()) this.stop();
+  }
+
   #isNeededNow(): boolean {
     return this.#deps.isNeeded() && this.#deps.timers.postpone?.(this.#resume) !== true;
   }

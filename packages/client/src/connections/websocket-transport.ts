@@ -4,7 +4,7 @@ import type { Socket } from "node:net";
 import { FRAME_BYTES_MAX, HANDSHAKE_TIMEOUT_MS, NO_IDENTITY } from "@kqueuey/contract";
 import { WebSocket } from "ws";
 import type { SocketEvents, StreamSocket, Transport } from "../api/transport.ts";
-import { HostTime } from "../async/host-time.ts";
+import { hostTime } from "../async/host-time.ts";
 import { isBytes } from "../async/is-bytes.ts";
 import { clusterFetch } from "./cluster-fetch.ts";
 import { EXPIRED_KEY } from "./connection-errors.ts";
@@ -17,7 +17,7 @@ import { explainTlsFailure } from "./tls-failure.ts";
 export const webSocketTransport: Transport = {
   connect: connectWebSocket,
   identify: fetchIdentity,
-  timers: new HostTime(),
+  timers: hostTime,
   random: () => Math.random(),
 };
 

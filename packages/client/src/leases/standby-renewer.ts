@@ -20,7 +20,7 @@ import {
   type ExitCall,
   type FromThread,
   HEARTBEAT,
-  IDLE_TICK_MS,
+  IDLE_SLEEP_MS,
   type LeaseRef,
   type ThreadBatch,
   type ThreadMemory,
@@ -123,11 +123,14 @@ export class StandbyRenewer {
 
   /** How long the thread may sleep before the next `run`. The main thread wakes it when the client stops being idle. */
   get sleepMs(): number {
-    return this.#isIdle ? IDLE_TICK_MS : this.#sleepMs;
+    return Math.max(this.#sleepMs, this.#idleLeftMs);
   }
 
-  get #isIdle(): boolean {
-    return Atomics.load(this.#heartbeat, HEARTBEAT.isIdle) === 1;
+  /** How much longer the silence of an idle main thread is expected. It is 0 or less if the client is not idle. */
+  get #idleLeftMs(): number {
+    if (Atomics.load(this.#heartbeat, HEARTBEAT.isIdle) === 0) return 0;
+    const ageMs = (this.#ports.nowMs() - Atomics.load(this.#heartbeat, HEARTBEAT.atMs)) | 0;
+    return IDLE_SLEEP_MS - Math.max(0, ageMs);
   }
 
   /** Reads everything that the main thread has reported, and starts the requests that are due. */
@@ -204,13 +207,13 @@ export class StandbyRenewer {
     this.#ports.exited();
   }
 
-  /** Returns true once for each `BLOCKED_MS` without a heartbeat, or for twice that time if the client is idle. */
+  /** Returns true once for each `BLOCKED_MS` without a heartbeat, apart from the expected silence of an idle client. */
   #hasJustBlocked(): boolean {
     const nowMs = this.#ports.nowMs();
     const beat = Atomics.load(this.#heartbeat, HEARTBEAT.count);
     if (beat !== this.#lastBeat) this.#lastBeatMs = nowMs;
     // After a pause of the whole process, the main thread is about to continue too.
-    const passedMs = Math.min((nowMs - this.#lastRunMs) / (this.#isIdle ? 2 : 1), BLOCKED_MS / 2);
+    const passedMs = this.#idleLeftMs > 0 ? 0 : Math.min(nowMs - this.#lastRunMs, BLOCKED_MS / 2);
     this.#silentMs = beat === this.#lastBeat ? this.#silentMs + passedMs : 0;
     this.#lastBeat = beat;
     this.#lastRunMs = nowMs;

@@ -3,9 +3,12 @@ import type { ProcessIdentity } from "../connections/process-identity.ts";
 import type { LeaseGrowth } from "./lease-growth.ts";
 
 /** The indexes in `ThreadMemory.heartbeat`. */
-export const HEARTBEAT = { count: 0, isIdle: 1 } as const;
-/** The interval of the heartbeat, and of the thread's checks, while the client is idle because it holds no leases. */
-export const IDLE_TICK_MS = 1_000;
+export const HEARTBEAT = { count: 0, isIdle: 1, atMs: 2 } as const;
+/**
+ * While the client is idle, its heartbeat follows the pulse, and the thread sleeps until this long after the latest one.
+ * The thread thus wakes at every second heartbeat, and still notices a blocked main thread within three seconds.
+ */
+export const IDLE_SLEEP_MS = 2_400;
 /** The values of the flag that ends the thread's sleep. The thread resets `once`, and never sleeps after `exiting`. */
 export const WAKE = { none: 0, once: 1, exiting: 2 } as const;
 
@@ -17,7 +20,10 @@ export interface ThreadMemory {
   readonly marks: SharedArrayBuffer;
   /** See shared-calls.ts. */
   readonly calls: SharedArrayBuffer;
-  /** Two Int32s: a count that the main thread increments while its event loop runs, and 1 if the client is idle. */
+  /**
+   * Three Int32s: a count that the main thread increments while its event loop runs, 1 if the client is idle, and the
+   * low bits of the shared time of the latest increment.
+   */
   readonly heartbeat: SharedArrayBuffer;
 }
 

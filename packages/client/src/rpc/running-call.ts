@@ -126,6 +126,10 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
     this.#options = options;
   }
 
+  get mayDelayFailover(): boolean {
+    return this.#call.mayDelayReconnect === true;
+  }
+
   get isLongPoll(): boolean {
     return this.#call.isLongPoll;
   }

@@ -8,6 +8,7 @@ import {
 } from "@kqueuey/client";
 import type { AccessKey } from "@kqueuey/contract";
 import type { PlainRequest, PlainResponse } from "@kqueuey/server/testing";
+import { Pulse } from "../../../client/src/async/pulse.ts";
 import { SIMULATED_PROCESS } from "../../../client/src/connections/simulated-process.ts";
 import { THREAD_HOST } from "../../../client/src/leases/thread-host.ts";
 import { sqsConfig } from "../../../client/src/testing/sqs-config.ts";
@@ -78,6 +79,10 @@ export class AppProcess {
         return world.nowMs < pausedUntilMs() ? "paused" : "running";
       });
     const loop = loopOf(() => Math.max(this.#frozenUntilMs, this.#blockedUntilMs));
+    const pulse = new Pulse({
+      nowMs: () => world.nowMs,
+      schedule: (ms, run) => loop.after(ms, run),
+    });
     this.name = name;
     this.#deps = deps;
     this.#dialer = {
@@ -90,6 +95,7 @@ export class AppProcess {
     this.#threadDialer = { ...this.#dialer, loop: loopOf(() => this.#frozenUntilMs) };
     this.#threads = new SimulatedThreads({
       mainLoop: loop,
+      pulse,
       threadLoop: this.#threadDialer.loop,
       nowMs: () => world.nowMs,
       log: (text) => deps.network.sim.log(undefined, `the renewal thread of ${name} ${text}`),
@@ -101,7 +107,8 @@ export class AppProcess {
       timers: {
         nowMs: () => world.nowMs,
         wallMs: () => deps.wallMs(),
-        schedule: (ms, run) => loop.after(ms, run),
+        schedule: (ms, run) => pulse.schedule(ms, run),
+        onPulse: (run) => pulse.onPulse(run),
       },
       random: () => deps.random.nextU32() / 2 ** 32,
       connect: (url, events, authorization) =>

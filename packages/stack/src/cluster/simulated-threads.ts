@@ -3,6 +3,7 @@
  * loop, which continues while a handler blocks the main thread, and stops while the whole process is frozen.
  */
 import type { PlainResponse } from "@kqueuey/server/testing";
+import type { Pulse } from "../../../client/src/async/pulse.ts";
 import { StandbyRenewer } from "../../../client/src/leases/standby-renewer.ts";
 import type { Post } from "../../../client/src/leases/thread-calls.ts";
 import type {
@@ -17,6 +18,7 @@ import { nodeOf } from "./node-server.ts";
 
 interface SimulatedThreadsDeps {
   readonly mainLoop: EventLoop;
+  readonly pulse: Pulse;
   readonly threadLoop: EventLoop;
   nowMs(): number;
   log(text: string): void;
@@ -43,6 +45,10 @@ export class SimulatedThreads implements ThreadHost {
 
   schedule(delayMs: number, run: () => void): () => void {
     return this.#deps.mainLoop.after(delayMs, run);
+  }
+
+  onPulse(run: () => void): () => void {
+    return this.#deps.pulse.onPulse(run, false);
   }
 
   start({ memory, authorization, exitCalls }: ThreadStart): ThreadLink {
