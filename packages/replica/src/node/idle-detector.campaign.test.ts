@@ -13,7 +13,6 @@ function startedDetector(changes: Partial<IdleDetectorDeps> = {}): IdleDetector 
     nextDeadlineMs: () => Number.POSITIVE_INFINITY,
     nextTickMs: () => Number.POSITIVE_INFINITY,
     maySkipTicksFor: () => true,
-    hasPartitionPolls: () => false,
     replicas: () => [],
     ...changes,
   });
@@ -38,11 +37,8 @@ test("a call that waits for its retry keeps a node ticking", () => {
   expect(startedDetector({ isWaiting: () => true }).sleepMs(3_000)).toBe(TICK_EVERY_MS);
 });
 
-test.each([
-  ["a large frame in flight", { needsTicks: () => true }],
-  ["a poll of a partitioned queue", { hasPartitionPolls: () => true }],
-])("%s keeps a node ticking while requests arrive", (_name, changes) => {
-  const detector = startedDetector(changes);
+test("a large frame in flight keeps a node ticking while requests arrive", () => {
+  const detector = startedDetector({ needsTicks: () => true });
   detector.recordFrame("request");
   expect([detector.sleepMs(1_000), detector.sleepMs(2_000)]).toEqual([TICK_EVERY_MS, SLEEP_MS_MAX]);
 });

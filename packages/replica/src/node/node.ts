@@ -86,13 +86,18 @@ export class NodeEngine {
       this.#peers.links.hasTransfers ||
       this.#timers.needsTicks(this.#nowMs),
     nextDeadlineMs: () =>
-      Math.min(this.#router.nextScanMs, this.#startup.storage?.confirmDueMs ?? Infinity),
+      Math.min(
+        this.#router.nextScanMs,
+        this.partitions.nextEndMs,
+        this.#startup.storage?.confirmDueMs ?? Infinity,
+      ),
     nextTickMs: () => this.#timers.dueMs,
     maySkipTicksFor: (ms) => this.#timers.maySkipTicksFor(ms, this.#nowMs),
-    hasPartitionPolls: () => this.partitions.hasPolls,
     replicas: () => this.replicas(),
   });
   #inbox: (() => void)[] = [];
+  /** True during the part of a run in which a new call needs no further run. */
+  #isRouting = false;
   #nowMs: MonotonicMs = monotonic(0);
   #wallMs: WallTimeMs = wallTime(0);
 
@@ -122,7 +127,7 @@ export class NodeEngine {
     this.#router = router;
     this.#dispatcher = dispatcher;
     this.partitions = createPartitionRouter(config, this, this.#replicas.budgets, {
-      wake: () => ports.wake(),
+      wake: () => this.#wakeForCall(),
       emptyReceive: events.emptyReceive,
     });
     this.#repair = createNodeRepair(ports, this.#replicas, {
@@ -189,7 +194,7 @@ export class NodeEngine {
     }
     if (request.kind === "receive") this.#idle.recordInput();
     else this.#idle.recordActivity();
-    this.#ports.wake();
+    this.#wakeForCall();
     if (group === PARTITIONED) return this.partitions.call(request, done);
     return this.#router.call(group, request, done);
   }
@@ -264,17 +269,20 @@ export class NodeEngine {
     if (stallMs > 0) this.#idle.endQuiescence();
     const tasks = this.#inbox;
     this.#inbox = [];
+    this.#isRouting = true;
     for (const task of tasks) task();
     this.#peers.links.run(nowMs);
     this.#replicas.followEras(this.#startup.storage?.boot);
     this.#timers.run(nowMs, wallMs);
     this.#responseBudget.tick(nowMs);
-    this.partitions.run(nowMs);
-    this.#router.run(nowMs);
-    this.#stager.run(nowMs);
+    this.#route(nowMs);
+    // A send has woken receives of a partitioned queue, which can still share its entry.
+    if (this.partitions.hasChanges) this.#route(nowMs);
+    this.#isRouting = false;
     const more = this.#replicas.run(nowMs, wallMs, this.#idle.pace);
     if (more) this.#idle.endQuiescence();
-    if (more || this.#inbox.length > 0 || this.#router.hasUnstartedCalls) this.#ports.wake();
+    const hasCalls = this.#router.hasUnstartedCalls || this.partitions.hasChanges;
+    if (more || hasCalls || this.#inbox.length > 0) this.#ports.wake();
   }
 
   /** Returns how long after the last run the next one is due if no `wake` comes first: 10 to 200 ms. */
@@ -590,6 +598,16 @@ export class NodeEngine {
       task();
       this.#replicas.recordInput();
     });
+  }
+
+  #route(nowMs: MonotonicMs): void {
+    this.partitions.run(nowMs, this.#idle.pace);
+    this.#router.run(nowMs);
+    this.#stager.run(nowMs);
+  }
+
+  #wakeForCall(): void {
+    if (!this.#isRouting) this.#ports.wake();
   }
 
   #enqueue(task: () => void): void {

@@ -22,6 +22,7 @@ import {
 } from "../api/engine-request.ts";
 import type { NodeConfig } from "../api/node-config.ts";
 import type { SharedBudgets } from "../budgets/shared-budgets.ts";
+import { type Pace, SLEEP_MS_MAX, TICK_EVERY_MS } from "../clock/tick-intervals.ts";
 import type { ClusterHealth } from "../health/cluster-health.ts";
 import { METADATA_GROUP } from "../layout/layout.ts";
 import { describePartitions } from "./describe.ts";
@@ -34,7 +35,6 @@ import { SlotChange } from "./slot-change.ts";
 import { SplitSend } from "./split-send.ts";
 import { StandardSend } from "./standard-send.ts";
 
-const TICK_EVERY_MS = 10;
 /** A line is kept for this long after its last use, so that it remembers whose turn it is and which groups are down. */
 const LINE_KEPT_MS = 60_000;
 
@@ -95,7 +95,8 @@ export class PartitionRouter {
   #nowMs = 0;
   /** Increases whenever the long polls are ended. */
   #pollEpoch = 0;
-  #nextTickMs = 0;
+  #tickedAtMs = Number.NEGATIVE_INFINITY;
+  #nextEndMs = Number.POSITIVE_INFINITY;
 
   constructor(limits: PartitionRouterLimits, deps: PartitionDeps) {
     this.#limits = limits;
@@ -159,22 +160,33 @@ export class PartitionRouter {
   }
 
   /** Advances the receives. Call it in every engine run, before the router's. */
-  run(nowMs: number): void {
+  run(nowMs: number, pace: Pace): void {
     this.#nowMs = nowMs;
-    if (this.#lines.size === 0) return;
-    if (nowMs >= this.#nextTickMs) this.#tick();
+    // Lines need ticks mainly to follow elections and failures, during which the node is ticking.
+    const isOftenDue = pace === "ticking" || nowMs >= this.#nextEndMs;
+    if (nowMs - this.#tickedAtMs >= (isOftenDue ? TICK_EVERY_MS : SLEEP_MS_MAX)) this.#tick();
+    if (!this.hasChanges) return;
     const lines = [...this.#changed];
     this.#changed.clear();
-    for (const line of lines) line.run(nowMs);
+    for (const line of lines) {
+      line.run(nowMs);
+      this.#nextEndMs = Math.min(this.#nextEndMs, line.nextEndMs);
+    }
   }
 
-  /** True if receives are waiting at this node, or did so recently. */
-  get hasPolls(): boolean {
-    return this.#lines.size > 0;
+  /** True if receives are waiting only for the next `run`. */
+  get hasChanges(): boolean {
+    return this.#changed.size > 0;
+  }
+
+  /** No long poll that waits here ends before this time. */
+  get nextEndMs(): number {
+    return this.#nextEndMs;
   }
 
   #tick(): void {
-    this.#nextTickMs = this.#nowMs + TICK_EVERY_MS;
+    this.#tickedAtMs = this.#nowMs;
+    this.#nextEndMs = Number.POSITIVE_INFINITY;
     for (const [queueId, entry] of this.#lines) {
       if (!entry.line.isIdle) {
         entry.usedAtMs = this.#nowMs;

@@ -101,7 +101,6 @@ export class PollLine {
   /** The long polls in line that have had their turn in vain, those that have not had one yet, and the spare ones. */
   readonly #lines = [new Set<Poll>(), new Set<Poll>(), new Set<Poll>()] as const;
   readonly #workers = new WaitingWorkers();
-  /** No long poll in line ends its wait before this time. */
   #nextEndMs = Number.POSITIVE_INFINITY;
   #servedAtMs = Number.NEGATIVE_INFINITY;
   #nowMs = 0;
@@ -126,6 +125,11 @@ export class PollLine {
   /** True if long polls are in line while some partition has no watch, for example during an election. */
   get lacksWatch(): boolean {
     return this.#waiting > 0 && !this.#sources.areAllWatched;
+  }
+
+  /** No long poll in line ends its wait before this time. */
+  get nextEndMs(): number {
+    return this.#nextEndMs;
   }
 
   get #waiting(): number {
@@ -154,7 +158,7 @@ export class PollLine {
     this.#sources.close();
   }
 
-  /** Takes every step that is possible now. Call it after `changed`, and on every tick. */
+  /** Takes every step that is possible now. Call it after `changed`, at `nextEndMs` and on every tick. */
   run(nowMs: number): void {
     this.#nowMs = nowMs;
     this.#sources.update(nowMs);

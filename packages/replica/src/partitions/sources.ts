@@ -30,6 +30,8 @@ export class Source {
   turn = 0;
   /** The last time at which the partition's group had a known leader. */
   ledAtMs: number;
+  /** True if this node leads the partition. */
+  isLocal = false;
   /** The leader that has the watch, or 0 if there is no watch. */
   watchedAt: NodeId | 0 = 0;
   /** The number of waiting receives that the watch reports. */
@@ -117,6 +119,7 @@ export class Sources {
     for (const source of this.all) {
       const leader = this.#deps.leaderOf(source.partition.group);
       if (leader !== 0) source.ledAtMs = nowMs;
+      source.isLocal = leader === this.#deps.id;
       // A paused leader keeps its connections open, and would hold the watch until it times out.
       if (source.watchedAt !== 0 && source.watchedAt !== leader) source.endWatch();
     }
@@ -163,26 +166,29 @@ export class Sources {
     if (route === undefined || all[0]?.partition.generation !== all.at(-1)?.partition.generation)
       return undefined;
     const source = all.find(({ partition }) => route % partition.count === partition.index);
-    const isLocal = source && this.#deps.leaderOf(source.partition.group) === this.#deps.id;
-    return isLocal === true && source?.watchedAt === 0 ? source : undefined;
+    return source?.isLocal === true && source.watchedAt === 0 ? source : undefined;
   }
 
   /** Starts a watch for each source from which no message is expected, if any receives are `waiting`. */
   watchEmpty(waiting: number, workers: WaitingWorkers): void {
-    this.#endOutdatedReport(waiting);
+    // A local watch reports the receives if possible, because its renewal needs no frames between nodes.
+    const hasLocal = this.all.some(({ isLocal }) => isLocal);
+    const mayReport = ({ isLocal }: Source): boolean => isLocal || !hasLocal;
+    this.#endOutdatedReport(waiting, mayReport);
     if (waiting === 0) return;
-    let polls = this.all.some(({ reported }) => reported > 0) ? 0 : waiting;
+    let unreported = this.all.some(({ reported }) => reported > 0) ? 0 : waiting;
     for (const source of this.all) {
       const { expected, watchedAt, retryAtMs, partition } = source;
       if (expected > 0 || watchedAt !== 0 || this.#nowMs < retryAtMs) continue;
       source.watchedAt = this.#deps.leaderOf(partition.group);
       if (source.watchedAt === 0) continue;
       const { queueId } = partition;
+      const polls = mayReport(source) ? unreported : 0;
       const names = polls > 0 ? workers.takeUnreported(this.#nowMs) : undefined;
       const counts = { polls, extraPolls: Math.min(workers.extraPolls, polls), workers: names };
       const request = { kind: "watch", queueId, waitMs: WATCH_MS, ...counts } as const;
       source.reported = polls;
-      polls = 0;
+      unreported -= polls;
       source.watch.call(partition.group, request, (reply) => this.#onWatched(source, reply));
     }
   }
@@ -218,11 +224,11 @@ export class Sources {
   }
 
   /** Ends one watch if the reported number of receives is wrong, so that its successor reports the right one. */
-  #endOutdatedReport(waiting: number): void {
+  #endOutdatedReport(waiting: number, mayReport: (source: Source) => boolean): void {
     if (this.#nowMs < this.#nextReportMs) return;
     const source =
       this.all.find(({ reported }) => reported > 0) ??
-      this.all.find(({ watchedAt }) => watchedAt !== 0);
+      this.all.find((each) => each.watchedAt !== 0 && mayReport(each));
     if (source === undefined || source.reported === waiting) return;
     this.#nextReportMs = this.#nowMs + REPORT_EVERY_MS;
     source.endWatch();

@@ -67,6 +67,13 @@ export class Watches {
     this.#end(queue, reply, () => true);
   }
 
+  /** Ends only the watch that the leader's own node has on a queue. Returns false if it has none. */
+  answerLocal(queue: QueueId, reply: EngineReply): boolean {
+    if (this.#byQueue.get(queue)?.some(isLocal) !== true) return false;
+    this.#end(queue, reply, isLocal);
+    return true;
+  }
+
   /** Ends every watch with a reply. */
   answerAll(reply: EngineReply): void {
     for (const queue of [...this.#byQueue.keys()]) this.answer(queue, reply);
@@ -93,4 +100,8 @@ export class Watches {
     this.#count -= ended.length;
     for (const { ticket } of ended) if (!ticket.cancelled) ticket.reply(reply);
   }
+}
+
+function isLocal({ ticket }: Watch): boolean {
+  return ticket.origin === 0;
 }

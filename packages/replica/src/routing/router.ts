@@ -118,7 +118,7 @@ export class Router {
   readonly #calls = new TransientMap<number, Call>();
   /** The calls that are waiting for a leader or for their retry delay. */
   readonly #waiting = new Set<Call>();
-  /** The calls made since the last `beginRun`. The next `beginRun` moves their deadlines to count from its time. */
+  /** The calls made since the last `run`. The next `beginRun` moves their deadlines to count from its time. */
   #newCalls: Call[] = [];
   /** The calls to data groups that have not passed the metadata lag check, which needs the time of the next run. */
   #unchecked: Call[] = [];
@@ -263,6 +263,7 @@ export class Router {
     this.#nowMs = nowMs;
     this.forwarded.setTime(nowMs);
     this.forwarded.run();
+    if (this.#newCalls.length > 0) this.#newCalls = [];
     this.#barrier.run(nowMs);
     if (this.#unchecked.length > 0) this.#startUnchecked();
     if (this.#waiting.size > 0) this.#retryDueCalls(nowMs);

@@ -1,7 +1,7 @@
-/** Tests that the long polls of a partitioned queue are counted, limited and ended like those of any other queue. */
+/** Tests that the long polls of a partitioned queue are woken, counted, limited and ended like those of any other queue. */
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
-import { context, PartitionBench } from "../../../test/partition-bench.ts";
+import { context, intercept, message, PartitionBench } from "../../../test/partition-bench.ts";
 import { type MemoryNode, testEngineConfig } from "../../testing/memory-node.ts";
 import { CallAborter } from "../call-signal.ts";
 
@@ -19,6 +19,73 @@ async function pass({ cluster }: PartitionBench, ms: number): Promise<void> {
   await setImmediate();
   cluster.advance(ms);
 }
+
+/** Records for each receive that a node sends to a partition whether it is local or forwarded. */
+function recordReceives({ cluster }: PartitionBench): readonly string[] {
+  const receives: string[] = [];
+  for (const node of cluster.nodes) {
+    intercept(node, (group, { kind }) => {
+      const replica = node.engine.replica(group);
+      if (kind === "receive" && replica !== undefined)
+        receives.push(replica.isLeader ? "local" : "forwarded");
+      return undefined;
+    });
+  }
+  return receives;
+}
+
+/** Creates a queue with three partitions, and lets one long poll wait for it at each node. */
+async function withPollAtEachNode(): Promise<{ bench: PartitionBench; polls: Promise<unknown>[] }> {
+  const bench = new PartitionBench();
+  await bench.create("q", { partitions: 3 });
+  const polls = bench.cluster.nodes.map((node) => poll(node, "q"));
+  await pass(bench, 300);
+  return { bench, polls };
+}
+
+test.each([0, 1_000])(
+  "a message with a delay of %i ms wakes only the long poll at its partition's leader",
+  async (delayMs) => {
+    const { bench, polls } = await withPollAtEachNode();
+    const receives = recordReceives(bench);
+    await bench.send("q", [message("a", { delayMs })]);
+    expect(await bench.finish(Promise.race(polls))).toBe(1);
+    await pass(bench, 100);
+    expect(receives).toEqual(["local"]);
+  },
+);
+
+test("a long poll at a partition's leader shares the log entry of the send that wakes it", async () => {
+  const { bench, polls } = await withPollAtEachNode();
+  const countEntries = (): number =>
+    bench
+      .partitionsOf("q")
+      .reduce(
+        (sum, { group }) => sum + (bench.cluster.node.engine.replica(group)?.raft.lastIndex ?? 0),
+        0,
+      );
+  const before = countEntries();
+  await bench.sendEach("q", ["a"]);
+  expect(await bench.finish(Promise.race(polls))).toBe(1);
+  await pass(bench, 10);
+  expect(countEntries() - before).toBe(1);
+});
+
+test.each([0, 1_000])(
+  "the messages with a delay of %i ms that the leader's long poll leaves wake those at the other nodes",
+  async (delayMs) => {
+    const { bench, polls } = await withPollAtEachNode();
+    await bench.send(
+      "q",
+      ["a", "b", "c"].map((body) => message(body, { delayMs })),
+    );
+    await pass(bench, delayMs + 100);
+    expect(bench.cluster.nodes.map(({ engine }) => engine.partitions.waitingPolls)).toEqual([
+      0, 0, 0,
+    ]);
+    expect(await bench.finish(Promise.all(polls))).toEqual([1, 1, 1]);
+  },
+);
 
 test("the statistics count each waiting receive once, until it is served, cancelled or ended by a shutdown", async () => {
   const bench = new PartitionBench();
