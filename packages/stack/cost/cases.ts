@@ -103,6 +103,24 @@ export const CASES: Readonly<Record<string, CostCase>> = {
       return { jobsPerSend: 2, send: () => queue.send({ data: "first" }) };
     },
   },
+  "failed-jobs": {
+    description: "one client whose jobs fail their only attempt, each with its own reason",
+    warmUp: SHORT_WARM_UP,
+    script: ONE_CLIENT,
+    async start(stack, recordJob) {
+      const client = connect(stack, "app");
+      await client.ensureQueue(queueName(0), { attributes: { attempts: 1 } });
+      const queue = client.queue(queueName(0));
+      queue.work(
+        ({ id }) => {
+          recordJob();
+          throw new Error(`the order ${id} does not exist`);
+        },
+        { onError: () => undefined },
+      );
+      return { send: () => queue.send(SMALL_JOB) };
+    },
+  },
   "fan-in": {
     description: "one client whose parents each wait for 24 children in a second queue",
     warmUp: { durationMs: 200, bursts: 4, sendsPerBurst: 1 },
