@@ -31,6 +31,7 @@ export class PackedMessage implements HotReceivedMessage {
   readonly #metadataStart: number;
   #body: Uint8Array | undefined;
   #textMetadata: TextMetadata | undefined;
+  #receiptHandle: string | undefined;
 
   constructor(packed: PackedResponse, index: number, bodyStart: number, metadataStart: number) {
     this.packed = packed;
@@ -43,11 +44,14 @@ export class PackedMessage implements HotReceivedMessage {
     return uuidText(this.packed.messageIds, this.index * MESSAGE_ID_BYTES);
   }
 
+  /** A claim, each renewal and a release all need the handle, so it is encoded only once. */
   get receiptHandle(): string {
+    if (this.#receiptHandle !== undefined) return this.#receiptHandle;
     const { head, parts, tail } = this.packed.receipts;
     const at = this.index * RECEIPT_PART_BYTES;
     const part = parts.subarray(at, at + RECEIPT_PART_BYTES);
-    return Buffer.concat([head, part, tail]).toString("base64url");
+    this.#receiptHandle = Buffer.concat([head, part, tail]).toString("base64url");
+    return this.#receiptHandle;
   }
 
   get body(): Uint8Array {

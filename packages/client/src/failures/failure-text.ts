@@ -19,7 +19,7 @@ const ERRORS_MAX = 5;
  * accepts any thrown value and never throws.
  */
 export function failureText(error: unknown): string {
-  return storedReason(unredactedSummary(error));
+  return storedReason(summarise(error));
 }
 
 /** Returns a failure reason as the cluster stores it: redacted, on one line and truncated. */
@@ -55,11 +55,8 @@ export function stackFrames(error: unknown): string | undefined {
   }
 }
 
-/**
- * Joins the descriptions of an error and its causes, and skips those that the text already contains. The result may
- * have secrets, so it must pass through `storedReason`.
- */
-export function unredactedSummary(error: unknown): string {
+/** Joins the descriptions of an error and its causes, and skips those that the text already contains. */
+function summarise(error: unknown): string {
   const errors = [error];
   let text = "";
   try {

@@ -8,7 +8,7 @@ import type { Message } from "../api/types.ts";
 import type { CallerContext } from "../async/caller-context.ts";
 import { warnIfRejected } from "../async/warning.ts";
 import type { DeliveredMessage } from "../consumer/delivered-message.ts";
-import { stackFrames, storedReason } from "../failures/failure-text.ts";
+import { failureText, stackFrames, storedReason } from "../failures/failure-text.ts";
 import { Postpone } from "../failures/postpone.ts";
 import { defaultRetryDelay } from "../failures/retry-delays.ts";
 import { RetryLater } from "../failures/retry-later.ts";
@@ -74,8 +74,10 @@ export class FailurePolicy {
   }
 
   #textOf(message: DeliveredMessage, error: unknown): string | undefined {
+    const { errorText } = this.#settings;
+    if (errorText === undefined) return failureText(error);
     try {
-      const text: unknown = this.#context.run(this.#settings.errorText, error, undefined);
+      const text: unknown = this.#context.run(errorText, error, undefined);
       warnIfRejected(text);
       if (text === undefined) return undefined;
       if (typeof text === "string") return storedReason(text);
@@ -92,9 +94,14 @@ export class FailurePolicy {
 
   #delayOf(message: DeliveredMessage, error: unknown, chosenMs: number | undefined): number {
     const { max } = JOB_LIMITS.retryDelayMs;
+    const { retryDelayMs, hasOwnRetryDelays } = this.#settings;
     try {
+      // The default is not the user's code, so it needs no copy of the user's context.
       const requested: unknown =
-        chosenMs ?? this.#context.run(this.#settings.retryDelayMs, message, error);
+        chosenMs ??
+        (hasOwnRetryDelays
+          ? this.#context.run(retryDelayMs, message, error)
+          : retryDelayMs(message, error));
       warnIfRejected(requested);
       if (typeof requested !== "number" || Number.isNaN(requested)) {
         throw invalidValue("the result of retryDelayMs", requested, "a number of milliseconds");

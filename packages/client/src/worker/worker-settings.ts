@@ -4,7 +4,7 @@ import type { Message, WorkOptions } from "../api/types.ts";
 import { contained, warn } from "../async/warning.ts";
 import { DeliveredMessage } from "../consumer/delivered-message.ts";
 import { runInOnErrorScope } from "../consumer/on-error-scope.ts";
-import { failureText, unredactedSummary } from "../failures/failure-text.ts";
+import { failureText } from "../failures/failure-text.ts";
 import { retryDelaysOf } from "../failures/retry-delays.ts";
 import { RetryLater } from "../failures/retry-later.ts";
 import { BLOCKED_MAX_MS } from "../leases/lease-manager.ts";
@@ -31,8 +31,7 @@ export interface WorkerSettings {
   /** Whether the user has chosen the retry delays, so that the queue's retry policy does not apply. */
   readonly hasOwnRetryDelays: boolean;
   readonly invalidData: "retry" | "dead-letter";
-  /** `FailurePolicy` redacts its result. */
-  readonly errorText: (error: unknown) => string | undefined;
+  readonly errorText: WorkOptions["errorText"];
   /** Never throws. */
   readonly onError: (error: unknown, message: Message | undefined) => void;
   readonly returnsOnlyWhenDone: boolean;
@@ -74,7 +73,7 @@ export function settingsOf(
     retryDelayMs: retryDelaysOf(options, random),
     hasOwnRetryDelays: options.retry !== undefined || options.retryDelayMs !== undefined,
     invalidData: options.invalidData ?? "retry",
-    errorText: options.errorText ?? unredactedSummary,
+    errorText: options.errorText,
     onError: contained(
       options.onError
         ? scoped(options.onError)

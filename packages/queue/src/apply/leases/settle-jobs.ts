@@ -130,12 +130,13 @@ function release(core: Core, queue: QueueState, lease: JobRelease): number {
     return interruptLease(core, page, position);
   const isCrash = lease.isFlagged === true || lease.isInterrupted === true;
   recordAttemptEnd(core, page, position, isCrash && ms !== DEAD_LETTER_NOW);
-  storeFailure(core, page, position, failure);
   if (failure !== "" || usesRetryPolicy || ms === DEAD_LETTER_NOW) {
     countEvent(queue, "failed");
     observeFailure(core, page, position, failure);
     recordFailedAttempt(core, found, failure);
   }
+  // The reason follows the attempt, so that the page does not first store a second copy of it.
+  storeFailure(core, page, position, failure);
   holdGroupOf(core, found, holdGroupMs);
   detach(core, page, position);
   if (ms === DEAD_LETTER_NOW && hasDeadLetterQueue(core, queue)) {
