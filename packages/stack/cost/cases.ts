@@ -17,6 +17,7 @@ export interface CostCase {
 }
 
 const FLEET = { producers: 100, workers: 100, queues: 50, handlerMs: 10 };
+const PARTITIONED = { clients: 20, partitions: 3 };
 const MANY_QUEUES = 200;
 const BATCH_MESSAGES = 100;
 const CHILDREN = 24;
@@ -46,6 +47,13 @@ export const CASES: Readonly<Record<string, CostCase>> = {
     warmUp: WARM_UP,
     script: { durationMs: 250, bursts: 25, sendsPerBurst: 20 },
     start: startFleet,
+  },
+  partitions: {
+    description: "20 producers and 20 workers on one queue with three partitions, at 200 jobs/s",
+    // Each client must have called every partition, so that it knows their leaders.
+    warmUp: { durationMs: 1_000, bursts: 200, sendsPerBurst: 1 },
+    script: { durationMs: 1_000, bursts: 200, sendsPerBurst: 1 },
+    start: startPartitionedFleet,
   },
   plain: {
     description: "one client that sends and handles jobs on one queue",
@@ -202,6 +210,18 @@ async function startFleet(stack: StackCluster, recordJob: () => void): Promise<L
     await stack.sleep(3);
   }
   const producers = range(FLEET.producers).map((index) => queueOf("producer", index));
+  return { send: (index) => inRotation(producers, index).send(SMALL_JOB) };
+}
+
+async function startPartitionedFleet(stack: StackCluster, recordJob: () => void): Promise<Load> {
+  const { clients, partitions } = PARTITIONED;
+  const administrator = stack.spawn("administrator").client();
+  await administrator.ensureQueue(queueName(0), { attributes: { partitions } });
+  await administrator.close();
+  const queuesOf = (role: string) =>
+    range(clients).map((index) => connect(stack, `${role} ${index}`).queue(queueName(0)));
+  for (const queue of queuesOf("worker")) queue.work(recordJob);
+  const producers = queuesOf("producer");
   return { send: (index) => inRotation(producers, index).send(SMALL_JOB) };
 }
 
