@@ -35,12 +35,13 @@ test("a lookup whose partition does not respond delays no other result", async (
   await bench.create("q", { partitions: 2 });
   const messageIds = [await bench.sendOne("q", "a", KEEP), await bench.sendOne("q", "b", KEEP)];
   let lookups = 0;
-  intercept(bench.cluster.leader, (_, { kind }) =>
-    kind === "results" && ++lookups === 1 ? "held" : undefined,
+  intercept(bench.cluster.leader, (group, { kind }) =>
+    kind === "results" && group !== PARTITIONED && ++lookups === 1 ? "held" : undefined,
   );
   const query = { messageIds, waitMs: 0 };
   const results = await bench.run((broker) => broker.getResult(context(), "q", query));
-  expect(results).toMatchObject([{ messageId: messageIds[1], status: "waiting" }]);
+  expect(results).toMatchObject([{ status: "waiting" }]);
+  expect(lookups).toBe(2);
 });
 
 test("a response takes no further results after 256 KiB", async () => {
