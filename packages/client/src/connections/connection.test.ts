@@ -1,0 +1,69 @@
+/** Tests that a liveness check which comes early, because it shares the pulse, does not count as a whole interval. */
+import { create, toBinary } from "@bufbuild/protobuf";
+import { beginFrame, FRAME_KIND, StreamWelcomeSchema, WireWriter } from "@kqueuey/contract";
+import { expect, test, vi } from "vitest";
+import type { SocketEvents, Transport } from "../api/transport.ts";
+import { noop } from "../async/noop.ts";
+import { Connection } from "./connection.ts";
+
+/** Opens a connection whose checks run when the test says so. */
+function open() {
+  let nowMs = 0;
+  let check: () => void = noop;
+  const sockets: SocketEvents[] = [];
+  const transport: Transport = {
+    random: () => 0,
+    timers: {
+      nowMs: () => nowMs,
+      schedule: () => noop,
+      onPulse: (callback) => {
+        check = callback;
+        return noop;
+      },
+    },
+    connect: (_url, events) => {
+      sockets.push(events);
+      return { send: noop, ping: noop, terminate: noop, bufferedBytes: () => 0 };
+    },
+  };
+  const unused = vi.fn();
+  const config = { url: "", clientName: "", clusterId: undefined, authorization: undefined };
+  const connection = new Connection(config, transport, {
+    ready: noop,
+    updated: noop,
+    goingAway: noop,
+    hasAlternative: () => false,
+    isNeededForLeases: () => false,
+    suspected: noop,
+    unused,
+    refused: noop,
+    closed: noop,
+  });
+  const writer = new WireWriter();
+  beginFrame(writer, { requestId: 0, kind: FRAME_KIND.welcome });
+  writer.raw(toBinary(StreamWelcomeSchema, create(StreamWelcomeSchema)));
+  sockets[0]?.received(writer.take());
+  sockets[0]?.ponged();
+  const checkAfter = (ms: number): void => {
+    nowMs += ms;
+    check();
+  };
+  return { connection, unused, checkAfter };
+}
+
+test("a connection is unused after three whole intervals, however early its first check comes", () => {
+  const { unused, checkAfter } = open();
+  for (const ms of [10, 1_000, 1_000]) checkAfter(ms);
+  expect(unused).not.toHaveBeenCalled();
+  checkAfter(1_000);
+  expect(unused).toHaveBeenCalledOnce();
+});
+
+test("responses count as old for a whole interval after a stall, even if another check follows at once", () => {
+  const { connection, checkAfter } = open();
+  checkAfter(5_000);
+  checkAfter(1);
+  expect(connection.responseAgeMs).toBe(5_001);
+  checkAfter(1_000);
+  expect(connection.responseAgeMs).toBe(0);
+});
