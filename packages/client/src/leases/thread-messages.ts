@@ -5,7 +5,7 @@ import type { LeaseGrowth } from "./lease-growth.ts";
 /** The indexes in `ThreadMemory.heartbeat`. */
 export const HEARTBEAT = { count: 0, isIdle: 1, atMs: 2 } as const;
 /**
- * While the client is idle, its heartbeat follows the pulse, and the thread sleeps until this long after the latest one.
+ * The heartbeat of an idle client follows the pulse, and the thread sleeps until this long after the latest one.
  * The thread thus wakes at every second heartbeat, and still notices a blocked main thread within three seconds.
  */
 export const IDLE_SLEEP_MS = 2_400;
