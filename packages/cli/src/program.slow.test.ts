@@ -101,6 +101,16 @@ describe("errors", () => {
     });
   });
 
+  it("the notice about a slow response does not claim a timeout or a retry", async () => {
+    const connect: CliContext["connect"] = (_, { onWaiting }) => {
+      onWaiting?.(new KQueueyError("DEADLINE_EXCEEDED", "timed out waiting for a response"));
+      throw new KQueueyError("UNAVAILABLE", "no leader");
+    };
+    const { err } = await setUp({ connect }).run("queue", "list");
+    expect(err).toContain("still waiting for a response");
+    expect(err).not.toMatch(/timed out|trying again/);
+  });
+
   it("a usage error is printed as JSON with --json", async () => {
     const { code, err } = await setUp().run("queue", "show", "--json");
     expect(code).toBe(2);

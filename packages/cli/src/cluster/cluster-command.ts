@@ -3,7 +3,7 @@
  * printing the result.
  */
 import type { ClusterClient } from "@kqueuey/client";
-import { type AccessKey, authorizationOf } from "@kqueuey/contract";
+import { type AccessKey, authorizationOf, KQueueyError } from "@kqueuey/contract";
 import type { Command } from "commander";
 import { Option } from "commander";
 import { UsageError } from "../args/usage-error.ts";
@@ -129,7 +129,12 @@ function allowsNotices(context: CliContext, { json }: KeyOptions): boolean {
 export function reportWaiting(context: CliContext, options: ClusterOptions, why: Error): void {
   if (!allowsNotices(context, options)) return;
   const clear = context.errIsTerminal === true ? CLEAR_LINE : "";
-  context.err(`${clear}kqueuey: ${why.message}; trying again\n`);
+  // A call that a slow node has yet to answer has this reason too, although nothing has failed or is being repeated.
+  const isUnanswered = KQueueyError.is(why) && why.code === "DEADLINE_EXCEEDED";
+  const notice = isUnanswered
+    ? "still waiting for a response; the node or this machine may be overloaded"
+    : `${why.message}; trying again`;
+  context.err(`${clear}kqueuey: ${notice}\n`);
 }
 
 /** Returns the authorization header for plain HTTP requests to a node, if an access key is configured. */
