@@ -27,8 +27,10 @@ export function recordMark(
   record.u48(sequence);
   record.u16(0);
   if (bits !== undefined) record.raw(bits);
-  core.requests.record(Uint8Array.of(REQUEST_HASH, ...hash), record.view(), {
-    now: core.now,
-    hasNarrowWindow: false,
-  });
+  // A cancellation stores a mark for each message. Copying such small arrays is several times faster than spreading
+  // them, or than creating a view, for which V8 must first move the array off its heap.
+  const id = new Uint8Array(1 + hash.length);
+  id[0] = REQUEST_HASH;
+  id.set(hash, 1);
+  core.requests.record(id, record.take(), { now: core.now, hasNarrowWindow: false });
 }

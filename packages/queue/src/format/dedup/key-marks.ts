@@ -44,7 +44,7 @@ export function markHashOf(
   const first = sequence ^ mix(third ^ SEEDS[mark]);
   const writer = new ByteWriter(KEY_BYTES);
   for (const word of [first, second, third, 0]) writer.u32(word >>> 0);
-  return asKeyHash(writer.view());
+  return asKeyHash(writer.take());
 }
 
 /** Returns the hash of the mark which says that a message was sent as a parent with these options. */

@@ -235,7 +235,7 @@ export class RequestLedger {
     outcome: Uint8Array,
     { now, hasNarrowWindow }: { readonly now: number; readonly hasNarrowWindow: boolean },
   ): void {
-    const hash = id.subarray(1);
+    const hash = id.slice(1);
     const bytesMax = hasNarrowWindow ? IDEMPOTENCY_BYTES_NARROW : IDEMPOTENCY_BYTES_MAX;
     if (this.#current.bytes >= bytesMax) this.#rotate(now);
     const period = this.#current;

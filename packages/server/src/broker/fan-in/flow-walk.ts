@@ -14,7 +14,6 @@ import {
   type ParentAddress,
   type ParentPlaces,
   PLACE,
-  type Place,
   type PlaceHolder,
   type PlaceRange,
   type QueueMachine,
@@ -135,7 +134,7 @@ export class FlowWalk {
       parents = [];
       for (const { parent, indexes } of level.spans) {
         for (const index of indexes) {
-          const found = holders.get(keyOf({ index, ...parent.address })) ?? [];
+          const found = holders.get(keyOf(parent.address, index)) ?? [];
           const path = [...parent.prefix, index];
           if (found[0] !== undefined && comparePaths(path, start) >= 0) {
             descendants.push({ path, parent, ...found[0] });
@@ -164,7 +163,7 @@ export class FlowWalk {
     for (let open = spans, reads = 0; open.length > 0; reads++) {
       const read = await (reads === 0 ? this.#findOrRecall(open) : this.#find(open.map(rangeOf)));
       for (const { parent, indexes } of open) {
-        for (const key of indexes.map((index) => keyOf({ index, ...parent.address }))) {
+        for (const key of indexes.map((index) => keyOf(parent.address, index))) {
           const found = read.get(key);
           if (found !== undefined) holders.set(key, found);
         }
@@ -173,7 +172,7 @@ export class FlowWalk {
       if (pauseMs === undefined || this.unavailable.length > 0) break;
       open = open.flatMap(({ parent, indexes: all }) => {
         const indexes = all.filter((index) => {
-          const first = holders.get(keyOf({ index, ...parent.address }))?.[0];
+          const first = holders.get(keyOf(parent.address, index))?.[0];
           if (first !== undefined) return first.holder.isDying === true;
           return reads === 0 && stateOfPlace(parent.places, index) === PLACE.pending;
         });
@@ -219,7 +218,7 @@ export class FlowWalk {
           throw levelTooLow("finding the children of a parent");
         const isStored = holder.state !== "moving";
         const owner = isStored ? ownerOf(catalogue, queue.name, holder.source) : undefined;
-        const key = keyOf(holder.place);
+        const key = keyOf(holder.place, holder.place.index);
         places.set(
           key,
           [...(places.get(key) ?? []), { queue, holder, owner }].sort(compareHolders),
@@ -341,7 +340,7 @@ function rankOf({ holder, owner }: Found): number {
   return holder.state === "moving" ? 1 : 0;
 }
 
-function keyOf({ queueId, sequence, index }: Place): string {
+function keyOf({ queueId, sequence }: ParentAddress, index: number): string {
   return `${queueId} ${sequence} ${index}`;
 }
 
