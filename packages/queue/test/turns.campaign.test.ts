@@ -10,6 +10,8 @@ const NEVER_NOISY = { fairness: { inFlightMin: 1, inFlightPercent: 100 } };
 /** A queue whose groups are named by one letter. The messages without a group are shown as "-". */
 class Tenants {
   driver: Driver;
+  /** Whether the next receives are those of a worker. */
+  isWorker = false;
   readonly #groups = [""];
 
   constructor(attributes: QueueAttributeChanges = {}, level: number = LEVEL_MAX) {
@@ -61,7 +63,8 @@ class Tenants {
   }
 
   #receive(limit: number, visibilityMs = 600_000) {
-    const [grant] = this.driver.run([{ op: "receive", queue: 1, limit, visibilityMs }]);
+    const fields = { queue: 1, limit, visibilityMs, claimsLastAttempts: this.isWorker };
+    const [grant] = this.driver.run([{ op: "receive", ...fields }]);
     const sequences = grant?.["sequences"] as number[];
     const tokens = grant?.["tokens"] as number[];
     expect(this.driver.machine.checkInvariants()).toBeUndefined();
@@ -176,6 +179,47 @@ describe("the waits of busy groups", () => {
     const { tenants } = withIdleLeases(leases);
     expect(tenants.peek(wait + 1).indexOf("a")).toBe(wait);
     expect(tenants.waitOf("a")).toBe(wait);
+  });
+
+  /** Group a has old leases, and has just been served once more, beside a backlog without groups. */
+  function withSlowJobs(count: number): { tenants: Tenants; leases: TestLease[] } {
+    const tenants = Object.assign(new Tenants(), { isWorker: true }).send("a".repeat(count));
+    const leases = tenants.take(count, 5_000);
+    tenants.send("-".repeat(900)).work(450, 50);
+    tenants.send("aaa");
+    while (tenants.peek(1) !== "a") tenants.work(1);
+    tenants.lease(1);
+    return { tenants, leases };
+  }
+
+  it.each([
+    [3, 6],
+    [4, 80],
+  ])(
+    "a worker that serves a group with %d leases makes it wait for about %d deliveries",
+    (leases, wait) => {
+      const waited = withSlowJobs(leases).tenants.waitOf("a");
+      // The ungrouped messages have a wait of their own, of at most four deliveries.
+      expect(waited).toBeGreaterThanOrEqual(wait - 4);
+      expect(waited).toBeLessThanOrEqual(wait + 4);
+    },
+  );
+
+  it("a worker causes no long wait among groups alone", () => {
+    const { tenants } = withIdleLeases(30);
+    tenants.isWorker = true;
+    tenants.work(60);
+    expect(tenants.lease(1)).toBe("a");
+    expect(tenants.waitOf("a")).toBe(60);
+  });
+
+  it("the long wait outlasts a worker's renewal, and ends when fewer than four leases remain", () => {
+    const { tenants, leases } = withSlowJobs(4);
+    const [sequence = 0, token = 0] = leases[0] ?? [];
+    tenants.driver.run([{ op: "extend", queue: 1, leases: [[sequence, token, 5_000]] }]);
+    expect(tenants.work(50)).not.toContain("a");
+    tenants.driver.run([{ op: "tombstone", queue: 1, leases: leases.slice(0, 2) }]);
+    expect(tenants.work(11)).toContain("a");
   });
 
   it("at level 10, such a group waits for the whole backlog until the level is raised", () => {

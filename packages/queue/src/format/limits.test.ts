@@ -69,6 +69,8 @@ it("the limits equal those of every released version", () => {
     FAIR_PERCENT: 10,
     BUSY_PERCENT: 10,
     WAIT_PER_LEASE: 2,
+    LONG_WAIT_PER_LEASE: 20,
+    LONG_WAIT_LEASES_MIN: 4,
     WAIT_MAX: 400,
     UNGROUPED_WAIT_MAX: 4,
     FIFO_WINDOW_MS: 5 * MINUTE,

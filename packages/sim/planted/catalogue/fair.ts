@@ -1,5 +1,6 @@
 /** Planted bugs in the fairness of standard queues: which groups are noisy, and which are served first. */
 import type { Plan } from "../../src/plan.ts";
+import { withClaims } from "../../src/plans/seed-plan.ts";
 import type { PlantedBug } from "../bug.ts";
 import {
   faultFree,
@@ -135,12 +136,40 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/order/turn-waits.ts",
-        find: "WAIT_PER_LEASE * leases);",
-        replace: "WAIT_PER_LEASE * leases * leases);",
+        find: "perLease * leases);",
+        replace: "perLease * leases * leases);",
       },
     ],
     caughtBy: ["group-turns"],
     plan: withIdleLeases,
+    seedsMax: 5,
+  },
+  {
+    name: "every-consumer-causes-the-long-wait",
+    promise: "only a worker causes a long wait, and only beside messages without a group",
+    patches: [
+      {
+        file: "queue/src/apply/order/turn-waits.ts",
+        find: "isWorker && hasUngrouped(queue, fair)",
+        replace: "true",
+      },
+    ],
+    caughtBy: ["group-turns"],
+    plan: withIdleLeases,
+    seedsMax: 5,
+  },
+  {
+    name: "worker-causes-no-long-wait",
+    promise: "a worker causes a long wait beside messages without a group",
+    patches: [
+      {
+        file: "queue/src/apply/receives/receive-fair.ts",
+        find: "waitsOf(core, queue, fair, from.isWorker)",
+        replace: "waitsOf(core, queue, fair)",
+      },
+    ],
+    caughtBy: ["quiet-first"],
+    plan: (plan) => withClaims(withGroups(withIdleLeases(plan), { groups: 2, ungrouped: 5_000 })),
     seedsMax: 5,
   },
   {
@@ -177,7 +206,7 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/order/turn-waits.ts",
-        find: "Math.min(age, waitFor(fair.inFlight(tenant)));",
+        find: "Math.min(age, waitFor(fair.inFlight(tenant), isLong));",
         replace: "age;",
       },
     ],
@@ -191,8 +220,8 @@ export const FAIR_BUGS: readonly PlantedBug[] = [
     patches: [
       {
         file: "queue/src/apply/order/turn-waits.ts",
-        find: "Math.min(age, waitFor(fair.inFlight(tenant)));",
-        replace: "waitFor(fair.inFlight(tenant));",
+        find: "Math.min(age, waitFor(fair.inFlight(tenant), isLong));",
+        replace: "waitFor(fair.inFlight(tenant), isLong);",
       },
     ],
     caughtBy: ["quiet-first"],

@@ -15,7 +15,12 @@ interface Message {
   readonly queue: Queue;
   readonly group: string;
   readonly grant:
-    | { readonly token: number; readonly grantedAt: number; readonly deadlines: readonly number[] }
+    | {
+        readonly token: number;
+        readonly grantedAt: number;
+        readonly deadlines: readonly number[];
+        readonly worker?: object;
+      }
     | undefined;
 }
 
@@ -32,23 +37,28 @@ export function leasesByGroup(queue: Queue): Map<string, number> {
 }
 
 /** Returns the longest wait of a group that has this many leases. */
-export function waitFor(leases = 0): number {
-  return Math.min(WAIT_MAX, 2 * leases);
+export function waitFor(leases = 0, isLong = false): number {
+  return Math.min(WAIT_MAX, (isLong && leases >= 4 ? 20 : 2) * leases);
+}
+
+/** Whether a message without a group is ready. A worker causes long waits only then. */
+export function hasUngrouped({ live }: Queue): boolean {
+  return [...live.values()].some(({ state, group }) => state === "ready" && group === "");
 }
 
 /** Returns the wait of a group, which is 0 unless the group has more than a tenth of all leases. */
-export function waitOf(leases: ReadonlyMap<string, number>, group: string): number {
+export function waitOf(leases: ReadonlyMap<string, number>, group: string, isLong = false): number {
   const total = [...leases.values()].reduce((sum, count) => sum + count, 0);
-  return (leases.get(group) ?? 0) * 10 > total ? waitFor(leases.get(group)) : 0;
+  return (leases.get(group) ?? 0) * 10 > total ? waitFor(leases.get(group), isLong) : 0;
 }
 
 /** Returns the waits that a receive which begins now adds to the turns. */
-export function waitsOf(queue: Queue): Map<string, number> {
+export function waitsOf(queue: Queue, isLong: boolean): Map<string, number> {
   const leases = leasesByGroup(queue);
   const waits = new Map<string, number>();
   for (const { state, group } of queue.live.values())
     if (state === "ready" && group !== "" && !waits.has(group))
-      waits.set(group, waitOf(leases, group));
+      waits.set(group, waitOf(leases, group, isLong));
   return waits.set("", Math.min(UNGROUPED_WAIT_MAX, waitFor(leases.get("")), ...waits.values()));
 }
 
@@ -61,5 +71,6 @@ export function shortenWait({ queue, group, grant }: Message): void {
   if (grant.deadlines.length === 1 && grant.deadlines[0] === grant.grantedAt) return;
   const age = nextToken - 1 - grant.token;
   const others = (leasesByGroup(queue).get(group) ?? 0) - 1;
-  turns.set(group, Math.min(turn, nextToken + age, nextToken + waitFor(others)));
+  const wait = Math.min(age, waitFor(others, grant.worker !== undefined && hasUngrouped(queue)));
+  turns.set(group, Math.min(turn, nextToken + wait));
 }

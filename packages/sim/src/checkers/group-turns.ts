@@ -1,7 +1,8 @@
 /**
  * Checks that the message groups of a standard queue take turns. A group lets at most two deliveries pass for each of
- * its leases, and then no other group is served twice before it, apart from every tenth delivery. Below feature level
- * 11 it lets none pass, but the promise excludes noisy groups.
+ * its leases, or 20 in a long wait, and at most 400. A long wait needs four leases, and that a worker has had the group's
+ * latest turn while a message without a group was ready. After its wait, no other group is served twice before it,
+ * apart from every tenth delivery. Below feature level 11 it lets none pass, but the promise excludes noisy groups.
  *
  * The checker reads the groups from the responses, and does not predict which comes next, so it also tests the rule
  * that the reference model shares with the state machine.
@@ -34,7 +35,7 @@ interface Waits {
 export class GroupTurns implements Checker {
   readonly name = "group-turns";
   readonly promise =
-    "a message group waits for at most twice its leases, and one turn of each other group";
+    "a message group waits for a bounded number of deliveries, and one turn of each other group";
   readonly #violations = new ViolationList(this.name, this.promise);
   readonly #auditor: Auditor;
 
@@ -112,7 +113,7 @@ function updateWaits({ byGroup, nextToken }: Waits, choice: Choice): void {
 }
 
 /** Returns how many deliveries a group may still let pass when a receive begins. */
-function longestWait({ leases }: Choice, group: string): number {
+function longestWait({ leases, longWaiters }: Choice, group: string): number {
   if (leases === undefined) return 0;
-  return group === "" ? UNGROUPED_WAIT_MAX : waitFor(leases.get(group));
+  return group === "" ? UNGROUPED_WAIT_MAX : waitFor(leases.get(group), longWaiters.has(group));
 }

@@ -65,6 +65,18 @@ export const SLOW_TENANTS: Program = {
   },
 };
 
+/** The slow jobs must leave about half of the handlers to the others. */
+export const SLOW_BESIDE_UNGROUPED: Program = {
+  description: "a worker runs jobs without a group beside a tenant whose jobs are 100 times slower",
+  cluster: { nodes: 1 },
+  async run(app) {
+    await app.createQueue("jobs");
+    await app.sendBatch("jobs", 60, { kind: "bulk", groupId: "slow" });
+    await app.sendBatch("jobs", 600, {});
+    app.startWorker("jobs", workByKind({ healthyMs: JOB_MS, bulkMs: 100 * JOB_MS }));
+  },
+};
+
 /** Both tenants hold hundreds of leases, so both have long waits. */
 export const WIDE_WORKER: Program = {
   description: "a worker with 1,000 handlers runs a tenant's jobs beside a slower tenant's backlog",

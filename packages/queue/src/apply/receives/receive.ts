@@ -72,6 +72,8 @@ export function applyReceive(core: Core, call: Call): void {
   const messages = Math.min(limit & ~RECEIVE_BOUNDED, capacity, queueAllowance(core, queue));
   const leaseMs =
     requestedMs === QUEUE_DEFAULT ? queue.attributes.visibilityTimeoutMs : requestedMs;
+  // A lease of 0 ms has ended before its worker could claim it.
+  const isWorker = (flags & WORKER_FLAGS) !== 0 && core.rules.marksWorkerLeases && leaseMs > 0;
   const grantFirst = queue.nextToken;
   let isInterrupted = false;
   if (queue.available > 0 && messages > 0) {
@@ -80,7 +82,7 @@ export function applyReceive(core: Core, call: Call): void {
     // A FIFO queue is served group by group. Otherwise redelivered messages precede fresh ones, each in sequence order.
     if (fifo !== undefined) chooseFromGroups(core, call, { queue, fifo, allowance });
     else if (queue.fair !== undefined)
-      chooseFairly(core, call, { queue, fair: queue.fair, allowance });
+      chooseFairly(core, call, { queue, fair: queue.fair, allowance, isWorker });
     else if (choose(core, call, queue, { allowance, redelivered: true })) {
       choose(core, call, queue, { allowance, redelivered: false });
     }
@@ -89,8 +91,6 @@ export function applyReceive(core: Core, call: Call): void {
       chargeQueue(core, queue, call.leased.count);
   }
   recordReceiver(core, call, queue, worker);
-  // A lease of 0 ms has ended before its worker could claim it.
-  const isWorker = (flags & WORKER_FLAGS) !== 0 && core.rules.marksWorkerLeases && leaseMs > 0;
   if (isWorker && call.leased.count > 0) markWorkerLeases(core, call.leased);
   const grant = { grantFirst, leaseMs };
   if (hasAttempt && leaseMs > 0 && call.leased.count > 0) {

@@ -105,7 +105,7 @@ function checkTurns(core: Core, queue: QueueState, fair: FairState): string | un
   const turnMax = core.rules.rotatesGroups ? queue.nextToken : 0;
   const waitMax = (tenant: number): number => {
     if (!core.rules.turnsCountLeases) return 0;
-    return tenant === 0 ? UNGROUPED_WAIT_MAX : waitFor(fair.inFlight(tenant));
+    return tenant === 0 ? UNGROUPED_WAIT_MAX : waitFor(fair.inFlight(tenant), true);
   };
   if ([0, ...tenants].some((tenant) => turnOf(queue, fair, tenant) > turnMax + waitMax(tenant)))
     return "a group has a turn that has not been assigned";
