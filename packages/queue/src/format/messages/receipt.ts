@@ -28,7 +28,8 @@ export type ReceiptDecode =
 
 const VERSION = 1;
 const MAC_BYTES = 16;
-const GRANT_BYTES = 1 + 2 + 6 + 6 + 2;
+/** The size of an encoded grant, which is what a MAC covers. */
+export const GRANT_BYTES: number = 1 + 2 + 6 + 6 + 2;
 const RECEIPT_BYTES = GRANT_BYTES + 6 + 2 + MAC_BYTES;
 /** Longer receipt handles are rejected without being decoded. */
 export const RECEIPT_TEXT_MAX = 200;

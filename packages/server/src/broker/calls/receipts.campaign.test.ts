@@ -47,16 +47,16 @@ test("receipts decode to their sequence and token in any order", () => {
   }
 });
 
-test("recently issued receipts are verified from the MAC cache", () => {
+test("the receipts of 10,000 running jobs are verified from the MAC cache", () => {
   const receipts = new Receipts(SECRET);
-  const handles = Array.from({ length: 251 }, (_, n) =>
+  const handles = Array.from({ length: 10_000 }, (_, n) =>
     receipts.make(GROUP, grantOf(n + 1)),
   ).flat();
   const hashed = vi.spyOn(Buffer, "concat");
   const read = handles.map((handle) => receipts.read(handle));
   expect(read).toMatchObject(handles.map(() => ({ queueId: QUEUE })));
   expect(hashed).not.toHaveBeenCalled();
-  receipts.read(receipts.make(GROUP, grantOf(252))[0] ?? "");
+  receipts.read(receipts.make(GROUP, grantOf(10_001))[0] ?? "");
   expect(hashed).toHaveBeenCalledOnce();
   hashed.mockRestore();
 });

@@ -2,7 +2,7 @@
  * Creates and verifies receipt handles. All handles of one grant (the leases that one receive creates) share one MAC,
  * which is keyed with the cluster secret.
  */
-import { assert, equalBytes, type GroupId } from "@kqueuey/base";
+import { assert, type GroupId } from "@kqueuey/base";
 import { KQueueyError } from "@kqueuey/contract";
 import type { Base64Url, Grant, GrantedOutcome, Mac, Receipt } from "@kqueuey/queue";
 import {
@@ -11,6 +11,7 @@ import {
   decodeReceiptRun,
   encodeGrantReceipts,
   fencingToken,
+  GRANT_BYTES,
   grantMac,
   packReceipts,
 } from "@kqueuey/queue";
@@ -19,8 +20,12 @@ import { createMac } from "../messages/digests.ts";
 
 /** The length of the truncated MAC in a receipt. */
 const MAC_BYTES = 16;
-/** The number of slots in the MAC cache. It is prime, so that grants of any constant size use all of them. */
-const MAC_CACHE_SIZE = 251;
+/**
+ * The number of slots in the MAC cache. Each running job may have a grant of its own, which every renewal presents
+ * again. The number is prime, so that grants of any constant size use all slots.
+ */
+const MAC_CACHE_SIZE = 16_381;
+const SLOT_BYTES = GRANT_BYTES + MAC_BYTES;
 
 let viewed: { readonly bytes: Uint8Array; readonly view: Buffer } | undefined;
 
@@ -43,23 +48,11 @@ const SQS_CODEC: Base64Url = {
 /** Encodes and decodes the receipts of one cluster. */
 export class Receipts {
   readonly #mac: Mac;
-  /** Recent grants and their MACs, each in the slot of `slotOf`. Receipts usually come back soon and together. */
-  readonly #macCache = new Array<{ readonly grant: Uint8Array; readonly mac: Uint8Array }>(
-    MAC_CACHE_SIZE,
-  );
 
   /** `secret` must be the whole cluster secret, because message ids reveal its first half. */
   constructor(secret: Uint8Array) {
     assert(secret.length === CLUSTER_SECRET_BYTES, "receipts need the whole cluster secret");
-    const make = createMac(secret, MAC_BYTES);
-    this.#mac = (bytes) => {
-      const slot = slotOf(bytes);
-      const cached = this.#macCache[slot];
-      if (cached !== undefined && equalBytes(bytes, cached.grant)) return cached.mac;
-      const mac = make(bytes);
-      this.#macCache[slot] = { grant: new Uint8Array(bytes), mac };
-      return mac;
-    };
+    this.#mac = withCache(createMac(secret, MAC_BYTES));
   }
 
   /** Returns one receipt handle for each message of the grant, in order. */
@@ -108,6 +101,27 @@ function viewOf(bytes: Uint8Array): Buffer {
 function decodeExactly(text: string, encoding: "base64" | "base64url"): Uint8Array | undefined {
   const bytes = Buffer.from(text, encoding);
   return bytes.toString(encoding) === text ? bytes : undefined;
+}
+
+/**
+ * Caches the MACs of recent grants. Each slot holds a grant and then its MAC. An empty slot matches no grant, because a
+ * grant starts with a version other than 0. A result is valid only until the next call.
+ */
+function withCache(mac: Mac): Mac {
+  const slots = new Uint8Array(MAC_CACHE_SIZE * SLOT_BYTES);
+  const result = new Uint8Array(MAC_BYTES);
+  return (grant) => {
+    assert(grant.length === GRANT_BYTES && grant[0] !== 0, "only a grant has a cached MAC");
+    const start = slotOf(grant) * SLOT_BYTES;
+    let equal = 0;
+    while (equal < GRANT_BYTES && slots[start + equal] === grant[equal]) equal += 1;
+    if (equal < GRANT_BYTES) {
+      slots.set(mac(grant), start + GRANT_BYTES);
+      slots.set(grant, start);
+    }
+    for (let at = 0; at < MAC_BYTES; at++) result[at] = slots[start + GRANT_BYTES + at] ?? 0;
+    return result;
+  };
 }
 
 /** Returns the cache slot of an encoded grant: its bytes as a little-endian number, modulo the number of slots. */
