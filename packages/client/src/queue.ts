@@ -111,7 +111,7 @@ export interface QueueDeps {
    */
   readonly renewalThread: RenewalThread | undefined;
   readonly identity: ProcessIdentity;
-  readonly cluster: { readonly clusterIdentity: string };
+  readonly cluster: { readonly clusterIdentity: string; readonly statedSpreadMs: number };
   /** The name of the process in the stack simulator, whose clock always advances. */
   readonly simulatedProcess: string | undefined;
   /** Returns a number in [0, 1). */
@@ -195,6 +195,7 @@ export class ClientQueue extends BaseQueue implements QueueHandle {
       renewalThread,
       isFifo,
       random,
+      spreadMs: () => others.cluster.statedSpreadMs,
       tracing,
       countsInterruptions: others.countsInterruptions,
       pacing: () => this.#receiver.pacing,

@@ -18,7 +18,8 @@
  *
  * A server that holds calls and has sent nothing for `HEARTBEAT_INTERVAL_MS` sends a
  * heartbeat, which saves the client a ping. In place of a request id, a heartbeat states the number of milliseconds
- * over which the server's idle clients should spread their reconnections if they lose it.
+ * over which the server's idle clients should spread their reconnections if they lose it. Workers spread their
+ * renewals over the same time, so the server also sends a heartbeat whenever that time has more than doubled.
  */
 import { KQueueyError } from "./errors.ts";
 import type { WireWriter } from "./wire/writer.ts";

@@ -27,9 +27,9 @@ async function startLongJob(visibilityTimeoutMs: number, options: WorkOptions = 
 
 test.each([
   { timeoutMs: 3_600_000, age: 2, least: 6, most: 10 },
-  { timeoutMs: 3_600_000, age: 30, least: 76, most: 90 },
-  { timeoutMs: 3_600_000, age: 120, least: 296, most: 300 },
-  { timeoutMs: 30_000, age: 30, least: 26, most: 30 },
+  { timeoutMs: 3_600_000, age: 30, least: 67, most: 90 },
+  { timeoutMs: 3_600_000, age: 120, least: 294, most: 300 },
+  { timeoutMs: 30_000, age: 30, least: 24, most: 30 },
   { timeoutMs: 6_000, age: 30, least: 3, most: 6 },
 ])(
   "after $age s, a lease has $least to $most s left in a queue with a timeout of $timeoutMs ms",
@@ -46,7 +46,7 @@ test("a running worker follows a change of the queue's visibility timeout", asyn
   const { kq, client, leftSeconds } = await startLongJob(30_000);
   await client.setQueueAttributes("q", { visibilityTimeoutMs: 100_000 });
   await kq.advance("75s");
-  expect(leftSeconds()).toBeGreaterThan(96);
+  expect(leftSeconds()).toBeGreaterThan(94);
 });
 
 test("the thread of a blocked process renews a grown lease every six seconds, and lets it grow further", async () => {

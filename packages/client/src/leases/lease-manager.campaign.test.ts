@@ -143,7 +143,7 @@ test("a lease that its handler shortened during a renewal is renewed again in ti
   const renewals: ReceiptEntry[] = [];
   const receipts = { add: (_: string, entry: ReceiptEntry) => void renewals.push(entry) };
   const lost: Leased[] = [];
-  const deps = { timers, receipts, renewalThread: undefined };
+  const deps = { timers, receipts, renewalThread: undefined, random: () => 0, spreadMs: () => 0 };
   const manager = new LeaseManager(deps, (each) => void lost.push(each));
   manager.track([message], 30_000);
   await cluster.advance(15_000);

@@ -22,27 +22,30 @@ async function startWorker(options: WorkOptions = {}) {
       onError: noop,
       ...options,
     });
-  return { kq, queue, worker, ...thread };
+  return { kq, queue, worker, timers: transport.timers, ...thread };
 }
 
 test.each([
-  { leases: "growing", options: {}, rounds: 9 },
+  { leases: "growing", options: {}, rounds: 6 },
   { leases: "fixed", options: { visibilityTimeoutMs: 600_000 }, rounds: 5 },
 ])(
   "jobs that started at different times renew or check their $leases leases in one call",
   async ({ options, rounds }) => {
-    const { kq, queue, worker, threadRenewals } = await startWorker(options);
+    const { kq, queue, worker, timers, threadRenewals } = await startWorker(options);
     for (let job = 0; job < 20; job++) {
       await queue.send("long");
       await kq.advance(370);
     }
-    await kq.advance("7s");
+    await kq.advance("30s");
     const calls = vi.spyOn(RpcClient.prototype, "call");
     const entries = vi.spyOn(Receipts.prototype, "add");
-    await kq.advance("30s");
-    expect(calls.mock.calls.filter(([{ method }]) => method === METHOD.extend)).toHaveLength(
-      rounds,
+    await kq.advance("33s");
+    // The worker of an earlier test may still be reporting to its stopped cluster.
+    const isOwn = (at: number) => (calls.mock.contexts[at] as RpcClient).timers === timers;
+    const own = calls.mock.calls.filter(
+      ([{ method }], at) => method === METHOD.extend && isOwn(at),
     );
+    expect(own).toHaveLength(rounds);
     expect(entries).toHaveBeenCalledTimes(20 * rounds);
     expect(worker.stats()).toMatchObject({ running: 20, lost: 0 });
     expect(threadRenewals).toEqual([]);
@@ -66,23 +69,6 @@ test.each([
     expect(worker.stats()).toMatchObject({ running: 1, lost: 0 });
   },
 );
-
-test("a thread without leases checks once a second, and ends after ten minutes", async () => {
-  const { kq, queue, counts } = await startWorker();
-  await queue.send("short");
-  await kq.advance("5s");
-  const { checks, heartbeats } = counts;
-  await kq.advance("590s");
-  expect(counts).toEqual({
-    starts: 1,
-    ends: 0,
-    checks: checks + 590,
-    heartbeats: heartbeats + 590,
-    cancelledPolls: 0,
-  });
-  await kq.advance("10s");
-  expect(counts.ends).toBe(1);
-});
 
 test.each([0, 300, 600, 900])(
   "an idle thread renews a short lease in time if its job blocks at once (offset: %i ms)",

@@ -94,6 +94,8 @@ export class StreamConnection {
   #lastPingMs = 0;
   /** The number of sweeps since the last frame to the client. */
   #quietSweeps = 0;
+  /** The spread in the latest heartbeat. */
+  #statedSpreadMs = 0;
   #draining = false;
   #isGoAwaySent = false;
   /** Throws if the node has no room for this client. */
@@ -168,14 +170,15 @@ export class StreamConnection {
 
   readonly #ping = (): void => this.#socket.ping();
 
-  get #reconnectSpreadMs(): number {
+  get #spreadMs(): number {
     const excess = this.#context.countConnections() - this.#context.limits.unspreadConnectionsMax;
     return Math.max(0, Math.ceil(excess * SPREAD_MS_PER_CONNECTION));
   }
 
   readonly #sendHeartbeat = (): void => {
     if (this.#state !== "open") return;
-    const header = { requestId: this.#reconnectSpreadMs, kind: FRAME_KIND.heartbeat };
+    this.#statedSpreadMs = this.#spreadMs;
+    const header = { requestId: this.#statedSpreadMs, kind: FRAME_KIND.heartbeat };
     this.#send(header, EMPTY_RESPONSE.encode);
   };
 
@@ -211,6 +214,9 @@ export class StreamConnection {
       this.#socket.terminate();
     } else if (idleMs >= limits.pingAfterMs) {
       this.#socket.ping();
+    } else if (this.#spreadMs > 2 * this.#statedSpreadMs) {
+      // A worker whose slots are full has no call in flight, and must learn that the fleet has grown.
+      this.#whenResponsive(this.#sendHeartbeat);
     } else if (this.#calls.size > 0) {
       this.#quietSweeps += 1;
       if (this.#quietSweeps >= SWEEPS_PER_HEARTBEAT) this.#whenResponsive(this.#sendHeartbeat);
@@ -270,7 +276,7 @@ export class StreamConnection {
     this.#state = "open";
     this.#sendWelcome(this.#handshake);
     // A connection on standby gets no other heartbeat, and its client must also know that the fleet is large.
-    if (this.#reconnectSpreadMs > 0) this.#sendHeartbeat();
+    if (this.#spreadMs > 0) this.#sendHeartbeat();
   }
 
   #sendWelcome(handshake: StreamHandshake): void {

@@ -514,6 +514,17 @@ describe("stream keep-alive", () => {
     expect(await second.next()).toMatchObject({ kind: FRAME_KIND.heartbeat, requestId: 2 });
   });
 
+  it("a client without a call in flight hears the spread again whenever it has more than doubled", async () => {
+    const { client, connect, elapse } = await setUp({ unspreadConnectionsMax: 1 });
+    await client.hello();
+    for (let others = 1; others <= 3; others++) {
+      await (await connect()).hello();
+      elapse(0);
+    }
+    expect(await client.next()).toMatchObject({ kind: FRAME_KIND.heartbeat, requestId: 2 });
+    expect(await client.next()).toMatchObject({ kind: FRAME_KIND.heartbeat, requestId: 6 });
+  });
+
   it("an idle client that responds to pings stays connected", async () => {
     const { client, server, elapse } = await setUp({ pingAfterMs: 100, idleTimeoutMs: 200 });
     await client.hello();
