@@ -14,7 +14,7 @@ import { ResultBatch } from "../results/result-batch.ts";
 import { findResult } from "./find-result.ts";
 import { type PartitionDeps, PartitionedCall } from "./partitioned-call.ts";
 
-/** A request that the lookup of one message has made, either to a partition or to group 0 for the list of partitions. */
+/** A request that the lookup of one message has made, either to a partition or to group 0. */
 interface Step {
   readonly group: GroupId;
   readonly request: TracedRequest;
