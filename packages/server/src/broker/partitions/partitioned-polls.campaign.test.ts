@@ -1,4 +1,4 @@
-/** Tests that the long polls of a partitioned queue are woken, counted, limited and ended like those of any other queue. */
+/** Tests how the long polls of a partitioned queue are woken, counted, limited and ended. */
 import { setImmediate } from "node:timers/promises";
 import { expect, test } from "vitest";
 import { context, intercept, message, PartitionBench } from "../../../test/partition-bench.ts";
