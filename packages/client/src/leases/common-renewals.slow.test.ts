@@ -109,8 +109,12 @@ const UNPOSTPONED = { queueTimeoutMs: 24_000 };
 
 /** Returns the largest number of calls in a tenth of a second. */
 function peakOf(times: number[]): number {
-  const bins = Map.groupBy(times, (atMs) => Math.floor(atMs / 100));
-  return Math.max(...[...bins.values()].map((bin) => bin.length));
+  const counts = new Map<number, number>();
+  for (const atMs of times) {
+    const tenth = Math.floor(atMs / 100);
+    counts.set(tenth, (counts.get(tenth) ?? 0) + 1);
+  }
+  return Math.max(...counts.values());
 }
 
 test.each([{}, { secondLeaseMs: 9_997 }, { secondLeaseMs: 9_500 }])(
