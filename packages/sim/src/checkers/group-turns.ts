@@ -1,8 +1,8 @@
 /**
  * Checks that the message groups of a standard queue take turns. A group lets at most two deliveries pass for each of
- * its leases, or 20 in a long wait, and at most 400. A long wait needs four leases, and that a worker has had the group's
- * latest turn while a message without a group was ready. After its wait, no other group is served twice before it,
- * apart from every tenth delivery. Below feature level 11 it lets none pass, but the promise excludes noisy groups.
+ * its leases, or 20 in a long wait, and at most 400. A long wait needs four leases, and that a worker has had the
+ * group's latest turn while a message without a group was ready. After its wait, no other group is served twice before
+ * it, apart from every tenth delivery. Below feature level 11 it lets none pass, but the promise excludes noisy groups.
  *
  * The checker reads the groups from the responses, and does not predict which comes next, so it also tests the rule
  * that the reference model shares with the state machine.

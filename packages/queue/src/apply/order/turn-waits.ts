@@ -3,8 +3,8 @@
  * and is added to the tenant's turn. It only orders the tenants: a receive serves a waiting tenant if all the others
  * wait longer.
  *
- * The wait grows with a tenant's leases, so that slow jobs cannot occupy every handler. It is finite, so that the leases
- * of failed jobs or a crashed worker cannot starve their tenant.
+ * The wait grows with a tenant's leases, so that slow jobs cannot occupy every handler. It is finite, so that the
+ * leases of failed jobs or a crashed worker cannot starve their tenant.
  *
  * Beside ungrouped messages, that wait would still let a much slower tenant occupy nine handlers out of ten. A worker
  * therefore causes a *long* wait while such a message is ready. Other consumers do not, because they leave failed jobs
