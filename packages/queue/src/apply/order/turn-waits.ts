@@ -11,8 +11,8 @@
  * in flight, where those look like slow ones. Among tenants alone, long waits would also delay the fast ones.
  *
  * Invariants: a tenant's turn is at most `waitFor` its leases ahead of the queue's next fencing token, and the turn of
- * the ungrouped messages is at most `UNGROUPED_WAIT_MAX` ahead. No ending of a lease changes that turn, so the leases of
- * ungrouped messages cost nothing here, and it does not matter whether `queue.fair` exists.
+ * the ungrouped messages is at most `UNGROUPED_WAIT_MAX` ahead. No ending of a lease changes that turn, so the leases
+ * of ungrouped messages cost nothing here, and it does not matter whether `queue.fair` exists.
  */
 
 import {
