@@ -66,9 +66,8 @@ const PROGRAMS = check("figures of ordinary programs", [
 
 const OTHER_COSTS = check("costs of the other cases and of all programs", [
   ...COST,
-  "results",
-  "fan-in",
-  "many-queues",
+  ...["results", "fan-in", "many-queues", "failed-jobs"],
+  ...["partitions", "moved-results", "moved-follow-ups"],
   "programs",
 ]);
 
