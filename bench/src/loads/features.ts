@@ -14,6 +14,8 @@ export interface Feature {
   readonly isFifo?: boolean;
   /** A lower limit on unfinished jobs, for a case that would otherwise take many seconds to drain. */
   readonly window?: number;
+  /** A longer warm-up, as a multiple of `--warm-up`, for a case whose code is compiled late. */
+  readonly warmUps?: number;
   readonly attributes?: NewQueueAttributes;
   /** Returns the options of the job with a given number, which is unique. */
   readonly options?: (job: number) => MessageOptions;
@@ -92,6 +94,7 @@ export const FEATURES: readonly Feature[] = [
     title: "Parent with ten children (eleven jobs)",
     producer: "fan-out",
     window: 256,
+    warmUps: 8,
     bullmq: (job) => ({ jobId: `job-${job}` }),
   },
   {

@@ -35,12 +35,17 @@ export async function compareFeatures(run: Run): Promise<void> {
   await warmUp(run, plain, SHARED_WARM_UPS * run.settings.warmUpSeconds);
   const series: Series[] = [];
   for (const feature of run.select(FEATURES)) {
+    const ofFeature: Series[] = [];
     for (const subject of subjects) {
       await run.attempt(`${subject.system.title}, ${feature.title}`, async () => {
         if (await hasFeature(subject, feature))
-          series.push(seriesOf(subject, { kind: "feature", feature: feature.name }, feature.title));
+          ofFeature.push(
+            seriesOf(subject, { kind: "feature", feature: feature.name }, feature.title),
+          );
       });
     }
+    const { warmUps = 1 } = feature;
+    series.push(...(await warmUp(run, ofFeature, (warmUps - 1) * run.settings.warmUpSeconds)));
   }
   await sampleInTurns(run, await warmUp(run, series));
 }
