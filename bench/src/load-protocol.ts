@@ -27,10 +27,10 @@ export interface Tuning {
   readonly receivers: number;
 }
 
-/** Many queues that each have their own callers. The names of the queues start with `name`. */
+/** Existing queues that each have their own callers. The names of the queues start with `prefix`. */
 export interface QueuesSpec {
   readonly kind: "queues";
-  readonly name: string;
+  readonly prefix: string;
   readonly queues: number;
   readonly callersPerQueue: number;
 }
@@ -51,8 +51,9 @@ export interface FailoverSpec {
   readonly targetQueue: string | undefined;
 }
 
-/** Producers and workers that each have their own client. All fleets use the first `queues` of the same queues. */
+/** Producers and workers that each have their own client. Fleets with the same `prefix` share their queues. */
 export interface FleetSpec {
+  readonly prefix: string;
   readonly queues: number;
   readonly producers: number;
   readonly workers: number;

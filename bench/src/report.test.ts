@@ -97,3 +97,14 @@ test("a missing section is added once, before the next section that the page has
   expect(page).toBe(section("a") + section("b") + section("d"));
   expect(addSection(page, "b", order)).toBe(page);
 });
+
+test("a case whose title names a load is compared with the first case of that load", () => {
+  const result = resultOf(
+    series("kqueuey", "Batches: 3 nodes", [80]),
+    series("kqueuey", "Batches: 9 nodes", [160]),
+    series("kqueuey", "Jobs: 3 nodes", [10]),
+    series("kqueuey", "Jobs: 9 nodes", [5]),
+  );
+  const text = formatResult({ caseRatio: "Of 3 nodes", ...TABLE }, result).replaceAll(/ +/g, " ");
+  expect(text).toContain("| 160 | 2 |\n| Jobs: 3 nodes | 10 | 1 |\n| Jobs: 9 nodes | 5 | 0.5 |");
+});

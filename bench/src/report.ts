@@ -119,12 +119,16 @@ function formatTable({ metrics, caseRatio }: TableOptions, samples: readonly Sam
     const values = [ours, ...peers].map((each) => valueColumn(each[0]?.system.title ?? "", each));
     return layOut(cases, [caseColumn, ...values, ...peers.map(ratioColumn)]);
   }
-  const firstCase = inCase(ours, ours);
+  const firstCase = (row: readonly Sample[]): Sample[] =>
+    inCase(
+      ours,
+      ours.filter((sample) => loadOf(sample) === loadOf(row[0])),
+    );
   return layOut(cases, [
     caseColumn,
     ...metricColumns((row) => inCase(ours, row)).toSpliced(1, 0, [
       caseRatio,
-      (row) => summarize(ratiosOf(inCase(ours, row), firstCase, main)),
+      (row) => summarize(ratiosOf(inCase(ours, row), firstCase(row), main)),
     ]),
     ...peers.flatMap((peer) => [
       valueColumn(`${peer[0]?.system.title}: ${mainLabel}`, peer),
@@ -175,6 +179,11 @@ function valuesOf(samples: readonly Sample[], metric: string): number[] {
 /** Returns the samples that belong to the same case as the first sample of `row`. */
 function inCase(samples: readonly Sample[], row: readonly Sample[]): Sample[] {
   return samples.filter(({ caseTitle }) => caseTitle === row[0]?.caseTitle);
+}
+
+/** Returns the part of a case's title before its colon, or an empty string if it has none. */
+function loadOf(sample: Sample | undefined): string {
+  return /^(.*):/.exec(sample?.caseTitle ?? "")?.[1] ?? "";
 }
 
 function groupBy(samples: readonly Sample[], keyOf: (sample: Sample) => string): Sample[][] {

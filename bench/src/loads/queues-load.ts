@@ -1,4 +1,4 @@
-/** Generates samples of batches on many queues, for the workload `scaling`. */
+/** Generates samples of batches on many queues, for the workloads `scaling` and `hot-queue`. */
 import type { ClusterClient, QueueHandle } from "@kqueuey/client";
 import { ensureDefaultQueue } from "../default-queue.ts";
 import { connectKqueuey } from "../drivers/kqueuey.ts";
@@ -12,7 +12,6 @@ const FILLERS = 8;
 /** Keeps many queues busy through one client. */
 export class QueuesLoad {
   readonly #client: ClusterClient;
-  readonly #created = new Set<string>();
 
   constructor(target: Target) {
     this.#client = connectKqueuey(target);
@@ -20,7 +19,7 @@ export class QueuesLoad {
 
   /** Lets every caller send, receive and acknowledge a batch in a loop. The rate includes the last loop of each. */
   async run(spec: QueuesSpec, ms: number): Promise<Measurements> {
-    const queues = await this.#open(spec.name, spec.queues);
+    const queues = namesOf(spec.prefix, spec.queues).map((name) => this.#client.queue(name));
     const bodies = bodySource(BODY_BYTES);
     const [startedMs, loop] = [performance.now(), performance.eventLoopUtilization()];
     let operations = 0;
@@ -42,7 +41,10 @@ export class QueuesLoad {
 
   /** Creates `count` queues for a backlog, and leaves `batches` batches in each. */
   async fill(count: number, batches: number): Promise<Measurements> {
-    const queues = await this.#open("backlog", count);
+    const names = namesOf("backlog", count);
+    // The cluster places each queue in the group that has the fewest, so the shares are equal.
+    for (const name of names) await ensureDefaultQueue(this.#client, name);
+    const queues = names.map((name) => this.#client.queue(name));
     const bodies = bodySource(BACKLOG_BODY_BYTES);
     const pending = Array.from({ length: batches }, () => queues).flat();
     const send = async (): Promise<void> => {
@@ -53,14 +55,8 @@ export class QueuesLoad {
     await Promise.all(Array.from({ length: FILLERS }, send));
     return { storedBytes: count * batches * BATCH * BACKLOG_BODY_BYTES };
   }
+}
 
-  /** Creates the missing queues. The cluster places each in the group that has the fewest, so the shares are equal. */
-  async #open(prefix: string, count: number): Promise<QueueHandle[]> {
-    const names = Array.from({ length: count }, (_, index) => `${prefix}-${index}`);
-    if (!this.#created.has(prefix)) {
-      for (const name of names) await ensureDefaultQueue(this.#client, name);
-      this.#created.add(prefix);
-    }
-    return names.map((name) => this.#client.queue(name));
-  }
+function namesOf(prefix: string, count: number): string[] {
+  return Array.from({ length: count }, (_, index) => `${prefix}-${index}`);
 }

@@ -6,6 +6,7 @@ import type { Subject } from "../subject.ts";
 
 /** The fleet from which each case states its differences. */
 export const DEFAULT_FLEET: FleetSpec = {
+  prefix: "fleet",
   queues: 1,
   producers: 100,
   workers: 100,

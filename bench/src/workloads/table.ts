@@ -8,7 +8,7 @@ import { measureLoneJob } from "./lone-job.ts";
 import { measureManyWorkers } from "./many-workers.ts";
 import { measureOverload, OVERLOADS } from "./overload.ts";
 import { measureRestart } from "./restart.ts";
-import { LARGER_CLUSTERS, measureScaling } from "./scaling.ts";
+import { HOT_QUEUE_CASES, measureHotQueue, measureScaling, SCALING_CASES } from "./scaling.ts";
 import { measureSqsEdges } from "./sqs-edges.ts";
 import { measureStartup, STARTS } from "./startup.ts";
 
@@ -182,9 +182,9 @@ export const WORKLOADS: readonly Workload[] = [
   },
   {
     name: "scaling",
-    title: "eight busy queues per founding node, and 0.12 cores per node, 128 B",
+    title: "27 busy queues, and 0.12 cores per node",
     peers: [],
-    cases: LARGER_CLUSTERS,
+    cases: SCALING_CASES,
     metrics: {
       ...THROUGHPUT,
       leaders: "Nodes that lead a busy queue",
@@ -192,7 +192,17 @@ export const WORKLOADS: readonly Workload[] = [
       ...QUOTA,
     },
     caseRatio: "Relative to 3 nodes",
-    timing: { warmUpSeconds: 16, samples: 3, seconds: 5 },
+    timing: { warmUpSeconds: 12, samples: 8, seconds: 2 },
     measure: measureScaling,
+  },
+  {
+    name: "hot-queue",
+    title: "one busy queue in partitions, and 0.12 cores per node",
+    peers: [],
+    cases: HOT_QUEUE_CASES,
+    metrics: { ...THROUGHPUT, serverMicros: "Server CPU, µs per message", ...QUOTA },
+    caseRatio: "Relative to 1 partition",
+    timing: { warmUpSeconds: 12, samples: 8, seconds: 2 },
+    measure: measureHotQueue,
   },
 ];

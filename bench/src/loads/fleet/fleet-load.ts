@@ -107,13 +107,18 @@ export class FleetLoad {
   /** Lets each producer send its next job when its last one has started. */
   async #saturate(ms: number): Promise<Measurements> {
     const [firstId, startedMs] = [this.#nextId, performance.now()];
+    const loop = performance.eventLoopUtilization();
     await Promise.all(
       this.#producers.map(async (_, index) => {
         while (performance.now() < startedMs + ms) await this.#send(index);
       }),
     );
     const operations = this.#nextId - firstId;
-    return { operations, perSecond: (operations * 1_000) / (performance.now() - startedMs) };
+    return {
+      operations,
+      perSecond: (operations * 1_000) / (performance.now() - startedMs),
+      loadPercent: 100 * performance.eventLoopUtilization(loop).utilization,
+    };
   }
 
   /** Sends jobs at random times without waiting for earlier ones. It lasts at least `ms` milliseconds. */
@@ -211,8 +216,8 @@ function clientsOf(target: Target, onError: (error: unknown) => void): FleetClie
   }
 }
 
-function queueOf({ queues }: FleetSpec, client: number): string {
-  return `fleet-${client % queues}`;
+function queueOf({ prefix, queues }: FleetSpec, client: number): string {
+  return `${prefix}-${client % queues}`;
 }
 
 function summarizeLatencies(latencies: readonly number[]): Measurements {
