@@ -236,8 +236,8 @@ async function countLeaders(client: ClusterClient, names: readonly string[]): Pr
 }
 
 /**
- * Returns the turns of one round of the warm-up. The nodes of a cluster share the cores, so nine nodes get three turns of
- * each load. Cases with the same cluster and load run mostly the same code, and take those turns in rotation.
+ * Returns the turns of one round of the warm-up. The nodes of a cluster share the cores, so nine nodes get three turns
+ * of each load. Cases with the same cluster and load run mostly the same code, and take those turns in rotation.
  */
 function warmUpTurns(cases: readonly ScalingCase[]): Series[] {
   return cases.flatMap((first) => {

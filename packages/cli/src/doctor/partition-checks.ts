@@ -25,7 +25,7 @@ export async function checkPartitions(
 ): Promise<readonly Finding[]> {
   if (dataGroupsOf(deps.status).length === 0) return [];
   return [
-    ...(await checkSaturation(deps).catch(() => [])),
+    ...(await checkSaturation(deps, queues).catch(() => [])),
     ...queues.flatMap((queue) => checkDraining(queue, nowMs) ?? []).slice(0, NAMED_MAX),
     ...checkGroup0(queues),
   ];

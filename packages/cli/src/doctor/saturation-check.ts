@@ -1,6 +1,9 @@
 /**
  * The check of `kqueuey doctor` for leaders that are saturated while other nodes have room. The cluster never corrects
  * this by itself, because a queue stays in its Raft group, and the planner ignores traffic.
+ *
+ * The advice follows the benchmarks `scaling` and `hot-queue`. Partitions make every call more expensive, so only a queue
+ * that dominates its node gets one more. Other queues are moved whole, which helps only if they are used in batches.
  */
 import type { ClusterClient, ClusterStatus, QueueDescription } from "@kqueuey/client";
 import { dataGroupsOf, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
@@ -30,9 +33,16 @@ const SATURATED = 0.8;
 const HAS_ROOM = 0.5;
 /** The number of queues, the busiest first, whose leaders are looked up. */
 const EXAMINED_MAX = 50;
+/** A move goes through two partitions to one, and all three count when the cluster places the next. */
+const PARTITIONS_PER_MOVE = 3;
+const MOVED_MAX = 10;
+const GENERAL_ADVICE = "send in batches, spread the clients over all nodes, or give it more CPU";
 
-/** Returns a note for each saturated leader. */
-export async function checkSaturation(deps: SaturationCheckDeps): Promise<readonly Finding[]> {
+/** Returns a note for each saturated leader. `described` are the cluster's queues, whether or not they are busy. */
+export async function checkSaturation(
+  deps: SaturationCheckDeps,
+  described: readonly QueueDescription[],
+): Promise<readonly Finding[]> {
   const { client, nodes, status, signal } = deps;
   // A node that leads no group, such as a drained one, cannot take over any traffic.
   const leaders = [...new Set(dataGroupsOf(status).flatMap(({ leader }) => leader ?? []))];
@@ -53,17 +63,29 @@ export async function checkSaturation(deps: SaturationCheckDeps): Promise<readon
   const ledBy = (node: number): Traffic[] => traffic.filter(({ leader }) => leader === node);
   const rateOf = (node: number): number => ledBy(node).reduce((sum, { rate }) => sum + rate, 0);
   const room = `${spare.length === 1 ? "node" : "nodes"} ${formatNames(spare.map(String))}`;
-  const count = Math.min(dataGroupsOf(status).length, RELAXED_LIMITS.partitions.max);
+  const partitionsMax = Math.min(dataGroupsOf(status).length, RELAXED_LIMITS.partitions.max);
+  const movesMax =
+    countVacancies(status, described, spare) / PARTITIONS_PER_MOVE / saturated.length;
   return saturated.map((node) => {
-    // Partitions help only if the node leads clearly more traffic than one that has room.
-    const leadsMore = rateOf(node) > 1.5 * Math.min(...spare.map(rateOf));
-    const busiest = ledBy(node).find(({ queue }) => (queue.attributes.partitions ?? 1) < count);
     const what = `node ${node} is saturated while there is room on ${room}`;
-    const note = { severity: "ok", where: "queues" } as const;
-    if (!leadsMore || busiest === undefined)
-      return { ...note, what, next: "spread the clients over all nodes, or give it more CPU" };
-    const cause = `it leads ${busiest.queue.name}, where it gets ${formatCount(busiest.rate)} messages per second`;
-    return { ...note, what: `${what}: ${cause}`, next: adviceFor(busiest.queue, count) };
+    const note = { severity: "ok", where: "queues", what, next: GENERAL_ADVICE } as const;
+    const [busiest] = ledBy(node);
+    // Spreading queues helps only if the node leads clearly more traffic than one that has room.
+    if (busiest === undefined || rateOf(node) <= 1.5 * Math.min(...spare.map(rateOf))) return note;
+    if (busiest.rate > rateOf(node) / 2) {
+      const cause = `it leads ${busiest.queue.name}, where it gets ${formatCount(busiest.rate)} messages per second`;
+      return {
+        ...note,
+        what: `${what}: ${cause}`,
+        next: adviseOnHotQueue(busiest.queue, partitionsMax),
+      };
+    }
+    const excess = (rateOf(node) * spare.length) / (spare.length + saturated.length);
+    const names = chooseMoves(ledBy(node), excess).slice(
+      0,
+      Math.min(Math.floor(movesMax), MOVED_MAX),
+    );
+    return { ...note, what: `${what}: no single queue dominates it`, next: adviseOnMove(names) };
   });
 }
 
@@ -87,9 +109,59 @@ async function trafficOf(
   }));
 }
 
-function adviceFor({ name, attributes }: QueueDescription, count: number): string {
-  if ((attributes.limit ?? attributes.maxMessages) !== undefined)
-    return "a queue with limit or maxMessages cannot have partitions: remove that attribute, or partition the node's other queues";
-  const needsScope = attributes.fifo?.deduplicationScope === "queue";
-  return `spread that queue over the nodes: kqueuey queue set ${name} --partitions ${count}${needsScope ? " --deduplication-scope messageGroup" : ""}`;
+/**
+ * Returns how many new partitions the nodes with room would get before any other node gets one. The cluster places each
+ * in the group that has the fewest, and counts the draining ones too.
+ */
+function countVacancies(
+  status: ClusterStatus,
+  queues: readonly QueueDescription[],
+  spare: readonly number[],
+): number {
+  const placed = queues.flatMap(
+    ({ partitions, raftGroup }) => partitions?.map((each) => each.raftGroup) ?? raftGroup,
+  );
+  const sizesOf = (hasRoom: boolean): number[] =>
+    dataGroupsOf(status)
+      .filter(({ leader }) => leader !== undefined && spare.includes(leader) === hasRoom)
+      .map(({ id }) => placed.filter((group) => group === id).length);
+  const smallestOther = Math.min(...sizesOf(false));
+  return sizesOf(true).reduce((sum, size) => sum + Math.max(0, smallestOther - size), 0);
+}
+
+/** Returns the busiest queues that can move without another change, and together have at most the rate `excess`. */
+function chooseMoves(traffic: readonly Traffic[], excess: number): string[] {
+  const names: string[] = [];
+  let left = excess;
+  for (const { queue, rate } of traffic) {
+    const isWhole = (queue.attributes.partitions ?? 1) === 1;
+    if (rate > left || !isWhole || hasQueueLimit(queue) || needsGroupScope(queue)) continue;
+    names.push(queue.name);
+    left -= rate;
+  }
+  return names;
+}
+
+function adviseOnHotQueue(queue: QueueDescription, partitionsMax: number): string {
+  const count = (queue.attributes.partitions ?? 1) + 1;
+  if (count > partitionsMax) return GENERAL_ADVICE;
+  if (hasQueueLimit(queue))
+    return `a queue with limit or maxMessages cannot have partitions: ${GENERAL_ADVICE}`;
+  const scope = needsGroupScope(queue) ? " --deduplication-scope messageGroup" : "";
+  return `if that queue is used in batches, give it one more partition: kqueuey queue set ${queue.name} --partitions ${count}${scope}`;
+}
+
+/** One command changes all queues, because moving them one by one would send every one to the same few groups. */
+function adviseOnMove(names: readonly string[]): string {
+  if (names.length === 0) return GENERAL_ADVICE;
+  const command = `kqueuey queue set ${names.join(" ")} --partitions`;
+  return `if its queues are used in batches, move some to other nodes, which weakens their priorities and order until their backlogs have drained: ${command} 2 && ${command} 1`;
+}
+
+function hasQueueLimit({ attributes }: QueueDescription): boolean {
+  return (attributes.limit ?? attributes.maxMessages) !== undefined;
+}
+
+function needsGroupScope({ attributes }: QueueDescription): boolean {
+  return attributes.fifo?.deduplicationScope === "queue";
 }

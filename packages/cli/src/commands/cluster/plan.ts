@@ -77,7 +77,7 @@ function renderLeaders({ leaders = [] }: PlacementPlan): string {
     ],
     leaders.map(({ node, queues }) => [String(node), formatCount(queues)]),
   );
-  return `\n${table}\na partition counts as one queue; existing queues stay in their groups until you partition them\n`;
+  return `\n${table}\na partition counts as one queue; existing queues stay in their groups until you move or partition them\n`;
 }
 
 function renderSteps(title: string, steps: readonly PlacementStep[]): string {

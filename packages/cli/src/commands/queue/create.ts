@@ -56,7 +56,7 @@ export function addQueueCreate(parent: Command, context: CliContext): void {
     "kqueuey queue create orders --attempts 10 --history 1d",
     "kqueuey queue create orders --visibility-timeout 5m --retention 14d",
     "kqueuey queue create orders.fifo --fifo --content-based-deduplication",
-    "kqueuey queue create clicks --partitions 6",
+    "kqueuey queue create clicks --partitions 2",
     "kqueuey queue create webhooks --group-rate 5/s --retry-initial 10s --retry-max 6h",
   ]).action((name: string, options: Options) => createQueue(context, name, options));
 }

@@ -56,8 +56,8 @@ export function addQueueSet(parent: Command, context: CliContext): void {
     "kqueuey queue set orders --rate 10/s --in-flight 5",
     "kqueuey queue set orders --rate off",
     "kqueuey queue set webhooks --for-group customer-7 --group-rate 50/s",
-    "kqueuey queue set orders --partitions 6",
-    "kqueuey queue set orders.fifo --partitions 6 --deduplication-scope messageGroup",
+    "kqueuey queue set orders --partitions 2",
+    "kqueuey queue set orders.fifo --partitions 2 --deduplication-scope messageGroup",
   ]).action(async (names: readonly string[], options: Options) => {
     checkOptions(options);
     await withClient(context, options, async (client) => {

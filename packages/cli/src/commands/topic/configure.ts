@@ -35,7 +35,7 @@ export function addTopicCreate(parent: Command, context: CliContext): void {
   addClusterOptions(addAttributeOptions(command), [
     "kqueuey topic create orders",
     "kqueuey topic create orders.fifo --content-based-deduplication",
-    "kqueuey topic create clicks --partitions 6",
+    "kqueuey topic create clicks --partitions 2",
   ]).action(async (topic: string, options: Options) => {
     const attributes = attributesOf(topic, options);
     const { created } = await withClient(context, options, (client) =>
@@ -66,8 +66,8 @@ export function addTopicSet(parent: Command, context: CliContext): void {
       }),
     );
   addClusterOptions(command, [
-    "kqueuey topic set orders --partitions 6",
-    "kqueuey topic set orders.fifo --partitions 6 --deduplication-scope messageGroup",
+    "kqueuey topic set orders --partitions 2",
+    "kqueuey topic set orders.fifo --partitions 2 --deduplication-scope messageGroup",
   ]).action(async (topic: string, options: Options) => {
     const attributes = attributesOf(topic, options);
     const tags = (options.tag ?? options.removeTag) && { ...options.removeTag, ...options.tag };
@@ -75,7 +75,7 @@ export function addTopicSet(parent: Command, context: CliContext): void {
       value === undefined ? [] : [name],
     );
     if (changed.length === 0)
-      throw new UsageError("nothing to change: give an attribute, such as --partitions 6");
+      throw new UsageError("nothing to change: give an attribute, such as --partitions 2");
     const isSame = await withClient(context, options, async (client) => {
       const describe = () => tryRead(context, (call) => client.describeTopic(topic, call));
       const before = await describe();
