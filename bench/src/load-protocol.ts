@@ -62,8 +62,6 @@ export interface FleetSpec {
   readonly handlerMs: number | undefined;
   /** Whether KQueuey's workers keep their lease renewal threads. Hundreds of them would take the servers' cores. */
   readonly hasRenewalThreads: boolean;
-  /** Whether the clients of RabbitMQ and NATS connect to the leader of their queue, and not to all nodes in turn. */
-  readonly connectsToLeader: boolean;
 }
 
 /** One step in the life of a fleet. */

@@ -11,7 +11,6 @@ const PAIR: FleetSpec = {
   workers: 1,
   handlerMs: 0,
   hasRenewalThreads: true,
-  connectsToLeader: true,
 };
 
 /** Warms up all systems, and measures them in turns. */

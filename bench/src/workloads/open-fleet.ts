@@ -13,7 +13,6 @@ export const DEFAULT_FLEET: FleetSpec = {
   concurrency: 10,
   handlerMs: 10,
   hasRenewalThreads: false,
-  connectsToLeader: false,
 };
 
 /** The load in which each producer sends its next job when its last one has started. */

@@ -20,6 +20,6 @@ export type Handler = (data: JobData) => Promise<void>;
 export interface FleetClients {
   /** Creates those of the queues that do not exist yet. */
   createQueues(names: readonly string[]): Promise<void>;
-  producer(queue: string, spec: FleetSpec): Promise<Producer>;
+  producer(queue: string): Promise<Producer>;
   worker(queue: string, spec: FleetSpec, handle: Handler): Promise<FleetClient>;
 }

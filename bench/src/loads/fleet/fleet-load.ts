@@ -84,7 +84,7 @@ export class FleetLoad {
     this.#counts = { workerErrors: 0, duplicated: 0 };
     this.#handlerMs = handlerMs ?? 0;
     for (let index = 0; index < spec.producers; index++)
-      this.#producers.push(await this.#clients.producer(queueOf(spec, index), spec));
+      this.#producers.push(await this.#clients.producer(queueOf(spec, index)));
     const startedMs = performance.now();
     const workers: Promise<FleetClient>[] = [];
     for (let index = 0; index < spec.workers; index++) {

@@ -1,7 +1,7 @@
 /**
  * The clients of NATS JetStream in a fleet. They use the official library, and a worker pulls as many messages at a
- * time as it has handlers. The library stays at the server to which it connects, so the clients take the servers in
- * turn.
+ * time as it has handlers. The library stays at the server to which it connects, so a producer connects to the
+ * leader of its stream, and a worker to that of its consumer.
  */
 import type { JsMsg } from "@nats-io/jetstream";
 import { createNatsQueue, type NatsQueue, openSession } from "../../drivers/nats-queues.ts";
@@ -17,7 +17,6 @@ const PROGRESS_INTERVAL_MS = 15_000;
 export class NatsClients implements FleetClients {
   readonly #target: Target;
   readonly #queues = new Map<string, NatsQueue>();
-  #turn = 0;
 
   constructor(target: Target) {
     this.#target = target;
@@ -28,9 +27,9 @@ export class NatsClients implements FleetClients {
       this.#queues.set(name, await createNatsQueue(this.#target, STREAM, name));
   }
 
-  async producer(queue: string, spec: FleetSpec): Promise<Producer> {
+  async producer(queue: string): Promise<Producer> {
     const { subject, streamLeader } = this.#find(queue);
-    const { connection, client } = await openSession(this.#addressFor(spec, streamLeader));
+    const { connection, client } = await openSession(streamLeader);
     const send = (data: JobData): Promise<unknown> => client.publish(subject, JSON.stringify(data));
     return {
       send,
@@ -41,7 +40,7 @@ export class NatsClients implements FleetClients {
 
   async worker(queue: string, spec: FleetSpec, handle: Handler): Promise<FleetClient> {
     const { stream, consumerLeader } = this.#find(queue);
-    const { connection, client } = await openSession(this.#addressFor(spec, consumerLeader));
+    const { connection, client } = await openSession(consumerLeader);
     const running = new Map<JsMsg, Promise<void>>();
     const consumer = await client.consumers.get(stream, queue);
     const messages = await consumer.consume({
@@ -71,10 +70,5 @@ export class NatsClients implements FleetClients {
     const queue = this.#queues.get(name);
     if (queue === undefined) throw new Error(`this process has not created queue ${name}`);
     return queue;
-  }
-
-  #addressFor({ connectsToLeader }: FleetSpec, leader: string): string {
-    const { addresses } = this.#target;
-    return connectsToLeader ? leader : (addresses[this.#turn++ % addresses.length] ?? "");
   }
 }

@@ -1,6 +1,6 @@
 /**
  * RabbitMQ's clients in a fleet. They use amqplib with publisher confirms, and a worker's prefetch equals its
- * concurrency. The library stays at the node to which it connects, so the clients take the nodes in turn.
+ * concurrency. The library stays at the node to which it connects, so each client connects to its queue's leader.
  */
 import type { ChannelModel } from "amqplib";
 import { declareQuorumQueue, openConnection, publish } from "../../drivers/rabbitmq-queues.ts";
@@ -14,7 +14,6 @@ export class RabbitmqClients implements FleetClients {
   readonly #onError: (error: unknown) => void;
   /** For each queue, the position of its leader in the addresses. */
   readonly #leaders = new Map<string, number>();
-  #turn = 0;
 
   constructor(target: Target, onError: (error: unknown) => void) {
     this.#target = target;
@@ -32,8 +31,8 @@ export class RabbitmqClients implements FleetClients {
     }
   }
 
-  async producer(queue: string, spec: FleetSpec): Promise<Producer> {
-    const connection = await this.#connect(this.#nodeFor(queue, spec));
+  async producer(queue: string): Promise<Producer> {
+    const connection = await this.#connect(this.#leaders.get(queue) ?? 0);
     const channel = await connection.createConfirmChannel();
     const send = (data: JobData): Promise<void> =>
       publish(channel, queue, Buffer.from(JSON.stringify(data)));
@@ -45,7 +44,7 @@ export class RabbitmqClients implements FleetClients {
   }
 
   async worker(queue: string, spec: FleetSpec, handle: Handler): Promise<FleetClient> {
-    const connection = await this.#connect(this.#nodeFor(queue, spec));
+    const connection = await this.#connect(this.#leaders.get(queue) ?? 0);
     const channel = await connection.createChannel();
     const running = new Set<Promise<void>>();
     await channel.prefetch(spec.concurrency);
@@ -65,10 +64,6 @@ export class RabbitmqClients implements FleetClients {
         await connection.close();
       },
     };
-  }
-
-  #nodeFor(queue: string, { connectsToLeader }: FleetSpec): number {
-    return connectsToLeader ? (this.#leaders.get(queue) ?? 0) : this.#turn++;
   }
 
   async #connect(node: number): Promise<ChannelModel> {
