@@ -192,7 +192,7 @@ export const WORKLOADS: readonly Workload[] = [
       ...QUOTA,
     },
     caseRatio: "Relative to 3 nodes",
-    timing: { warmUpSeconds: 12, samples: 8, seconds: 2 },
+    timing: { warmUpSeconds: 24, samples: 8, seconds: 4 },
     measure: measureScaling,
   },
   {

@@ -8,6 +8,12 @@ import { checkSaturation, type SaturationCheckDeps } from "./saturation-check.ts
 /** The utilization of a node's event loop, or undefined if the node has not reported it. */
 type Load = (node: number) => number | undefined;
 
+/** What a test changes in the status. By default, the cluster seems to have more nodes than replicas. */
+interface Scripted {
+  readonly drained?: readonly number[];
+  readonly replicasWanted?: number;
+}
+
 /** The cluster lists this queue, but can no longer describe it. */
 const DELETED = "deleted";
 
@@ -15,7 +21,7 @@ async function check(
   client: ClusterClient,
   rates: Readonly<Record<string, number>>,
   load: Load,
-  drained?: readonly number[],
+  { drained = [], replicasWanted = 2 }: Scripted = {},
 ) {
   const { groups = [], ...status } = await client.clusterStatus();
   const page = await client.listQueueStats();
@@ -27,7 +33,12 @@ async function check(
       describeQueue: (name) => client.describeQueue(name === DELETED ? "missing" : name),
       listQueueStats: async () => ({ ...page, queues, total: { ...page.total, sentPerSecond } }),
     },
-    status: { ...status, groups: groups.filter(({ leader = 0 }) => !drained?.includes(leader)) },
+    status: {
+      ...status,
+      groups: groups
+        .filter(({ leader = 0 }) => !drained.includes(leader))
+        .map((group) => ({ ...group, replicasWanted })),
+    },
     nodes: status.nodes.map(({ id }) => ({ id, loopUtilization: load(id) })),
     signal,
   };
@@ -81,7 +92,14 @@ function commandsIn(finding = ""): string[][] {
 test("a saturated leader is named with the queue that dominates it, which gets two partitions", async () => {
   const { client, leader, spare, skewed } = await start("q.fifo");
   expect(await check(client, { "q.fifo": 5_000 }, skewed)).toEqual([
-    `node ${leader} is saturated while there is room on nodes ${spare.join(", ")}: it leads q.fifo, where it gets 5,000 messages per second; if that queue is used in batches, give it one more partition: kqueuey queue set q.fifo --partitions 2 --deduplication-scope messageGroup`,
+    `node ${leader} is saturated while there is room on nodes ${spare.join(", ")}: it leads q.fifo, where it gets 5,000 messages per second; give that queue one more partition: kqueuey queue set q.fifo --partitions 2 --deduplication-scope messageGroup`,
+  ]);
+});
+
+test("no queue is spread while every node replicates every queue", async () => {
+  const { client, skewed } = await start("q");
+  expect(await check(client, { q: 5_000 }, skewed, { replicasWanted: 3 })).toEqual([
+    expect.stringMatching(/on nodes \d, \d; send in batches/),
   ]);
 });
 
@@ -152,7 +170,7 @@ test("nothing is reported unless a node is saturated while another leader has ro
     expect(await check(client, { q: 5_000 }, load), title).toEqual([]);
   expect(await check(client, { q: 10 }, skewed), "little traffic").toEqual([]);
   const oneHasRoom: Load = (node) => (node === spare[0] ? 0.1 : 0.95);
-  const drained = await check(client, { q: 5_000 }, oneHasRoom, spare.slice(0, 1));
+  const drained = await check(client, { q: 5_000 }, oneHasRoom, { drained: spare.slice(0, 1) });
   expect(drained, "only a drained node has room").toEqual([]);
 });
 

@@ -2,8 +2,9 @@
  * The check of `kqueuey doctor` for leaders that are saturated while other nodes have room. The cluster never corrects
  * this by itself, because a queue stays in its Raft group, and the planner ignores traffic.
  *
- * The advice follows the benchmarks `scaling` and `hot-queue`. Partitions make every call more expensive, so only a queue
- * that dominates its node gets one more. Other queues are moved whole, which helps only if they are used in batches.
+ * The advice follows the benchmarks `scaling` and `hot-queue`. Spreading queues shows no gain while every node
+ * replicates every queue. Partitions make every call more expensive, so only a queue that dominates its node gets one
+ * more. Other queues are moved whole, which helps only if they are used in batches.
  */
 import type { ClusterClient, ClusterStatus, QueueDescription } from "@kqueuey/client";
 import { dataGroupsOf, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";
@@ -66,9 +67,13 @@ export async function checkSaturation(
   const partitionsMax = Math.min(dataGroupsOf(status).length, RELAXED_LIMITS.partitions.max);
   const movesMax =
     countVacancies(status, described, spare) / PARTITIONS_PER_MOVE / saturated.length;
+  const hasMoreNodesThanReplicas = status.groups?.some(
+    ({ id, replicasWanted }) => id !== 0 && replicasWanted < status.nodes.length,
+  );
   return saturated.map((node) => {
     const what = `node ${node} is saturated while there is room on ${room}`;
     const note = { severity: "ok", where: "queues", what, next: GENERAL_ADVICE } as const;
+    if (hasMoreNodesThanReplicas !== true) return note;
     const [busiest] = ledBy(node);
     // Spreading queues helps only if the node leads clearly more traffic than one that has room.
     if (busiest === undefined || rateOf(node) <= 1.5 * Math.min(...spare.map(rateOf))) return note;
@@ -148,7 +153,7 @@ function adviseOnHotQueue(queue: QueueDescription, partitionsMax: number): strin
   if (hasQueueLimit(queue))
     return `a queue with limit or maxMessages cannot have partitions: ${GENERAL_ADVICE}`;
   const scope = needsGroupScope(queue) ? " --deduplication-scope messageGroup" : "";
-  return `if that queue is used in batches, give it one more partition: kqueuey queue set ${queue.name} --partitions ${count}${scope}`;
+  return `give that queue one more partition: kqueuey queue set ${queue.name} --partitions ${count}${scope}`;
 }
 
 /** One command changes all queues, because moving them one by one would send every one to the same few groups. */
