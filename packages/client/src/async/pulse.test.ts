@@ -41,6 +41,37 @@ test("long timers that start at different times share their wake-ups, and fire o
   expect(pending()).toEqual([]);
 });
 
+test.each([3_001, 3_333, 3_900])(
+  "a timer of %i ms is not delayed by the slow callbacks of earlier pulses",
+  (delayMs) => {
+    let nowMs = 0;
+    const timers: { atMs: number; run(): void }[] = [];
+    const pulse = new Pulse({
+      nowMs: () => nowMs,
+      schedule: (ms, run) => {
+        timers.push({ atMs: nowMs + ms, run });
+        return vi.fn();
+      },
+    });
+    const slow = (): void => {
+      nowMs += 300;
+      pulse.onPulse(slow);
+    };
+    pulse.onPulse(slow);
+    let firedMs: number | undefined;
+    pulse.schedule(delayMs, () => {
+      firedMs = nowMs;
+    });
+    while (firedMs === undefined && nowMs < 10_000) {
+      const next = timers.sort((a, b) => a.atMs - b.atMs).shift();
+      nowMs = Math.max(nowMs, next?.atMs ?? Number.POSITIVE_INFINITY);
+      next?.run();
+    }
+    // The process is busy from 3,000 to 3,300 ms.
+    expect(firedMs).toBe(Math.max(delayMs, 3_300));
+  },
+);
+
 test.each([0, 1_500, 2_200])(
   "a timer that is cancelled after %i ms leaves nothing pending",
   (ms) => {
