@@ -8,8 +8,8 @@ import type { FromThread, ToThread } from "../src/leases/thread-messages.ts";
 
 interface VirtualThread {
   readonly transport: Transport;
-  /** The timers of a blocked main thread never fire. */
-  readonly main: { isBlocked: boolean };
+  /** The timers of a blocked main thread never fire. Fake timers can make it misread the shared clock. */
+  readonly main: { isBlocked: boolean; clockErrorMs: number };
   /** The length that each of the thread's renewals has requested for its first lease. */
   readonly threadRenewals: readonly number[];
   readonly counts: Record<
@@ -21,7 +21,7 @@ interface VirtualThread {
 /** Returns a transport whose clients have a renewal thread. */
 export function withVirtualThread(direct: Transport): VirtualThread {
   const nowMs = (): number => direct.timers.nowMs();
-  const main = { isBlocked: false };
+  const main = { isBlocked: false, clockErrorMs: 0 };
   const schedule: ThreadHost["schedule"] = (ms, run) =>
     direct.timers.schedule(ms, () => void (main.isBlocked || run()));
   const pulse = new Pulse({ nowMs, schedule });
@@ -65,7 +65,7 @@ export function withVirtualThread(direct: Transport): VirtualThread {
     };
   };
   const host: ThreadHost = {
-    sharedMs: nowMs,
+    sharedMs: () => nowMs() + main.clockErrorMs,
     start,
     schedule: (ms, run) => {
       counts.heartbeats += 1;

@@ -99,11 +99,27 @@ test("a thread without leases checks every two seconds, and ends after ten minut
   expect(counts.ends).toBe(1);
 });
 
+test.each([-3_600_000, 3_600_000])(
+  "an idle thread notices a block, and nothing else, if fake timers move the main thread's clock by %i ms",
+  async (clockErrorMs) => {
+    const { kq, main, counts } = await startIdleWorker();
+    main.clockErrorMs = clockErrorMs;
+    const { checks } = counts;
+    await kq.advance("24s");
+    expect(counts.checks - checks).toBeLessThanOrEqual(12);
+    expect(counts.cancelledPolls).toBe(0);
+    main.isBlocked = true;
+    await kq.advance(5_500);
+    expect(counts.cancelledPolls).toBeGreaterThan(0);
+  },
+);
+
 test.each([0, 450, 900, 1_350, 1_800])(
   "a lone job that blocks the main thread keeps its lease, and the polls end within 3 s (offset: %i ms)",
   async (offsetMs) => {
     const { kq, queue, worker, main, counts, threadRenewals } = await startIdleWorker();
-    await kq.advance(offsetMs);
+    // The first polls predate the thread's connection, so their jobs would get the queue's lease of an hour.
+    await kq.advance(20_000 + offsetMs);
     await queue.send("long");
     await kq.until(() => worker.stats().running === 1);
     main.isBlocked = true;

@@ -94,6 +94,8 @@ export class StandbyRenewer {
   #sleepMs = SLEEP_MS;
   #lastBeat = 0;
   #lastBeatMs = 0;
+  /** Until when the silence after the latest heartbeat is expected, if the client is idle. */
+  #idleUntilMs = 0;
   /** How long this thread has run since the heartbeat last changed. */
   #silentMs = 0;
   /** The earliest time of the next connectivity probe. It is infinite once a node has responded. */
@@ -129,8 +131,7 @@ export class StandbyRenewer {
   /** How much longer the silence of an idle main thread is expected. It is 0 or less if the client is not idle. */
   get #idleLeftMs(): number {
     if (Atomics.load(this.#heartbeat, HEARTBEAT.isIdle) === 0) return 0;
-    const ageMs = (this.#ports.nowMs() - Atomics.load(this.#heartbeat, HEARTBEAT.atMs)) | 0;
-    return IDLE_SLEEP_MS - Math.max(0, ageMs);
+    return this.#idleUntilMs - this.#ports.nowMs();
   }
 
   /** Reads everything that the main thread has reported, and starts the requests that are due. */
@@ -211,7 +212,7 @@ export class StandbyRenewer {
   #hasJustBlocked(): boolean {
     const nowMs = this.#ports.nowMs();
     const beat = Atomics.load(this.#heartbeat, HEARTBEAT.count);
-    if (beat !== this.#lastBeat) this.#lastBeatMs = nowMs;
+    if (beat !== this.#lastBeat) this.#recordBeat(nowMs);
     // After a pause of the whole process, the main thread is about to continue too.
     const passedMs = this.#idleLeftMs > 0 ? 0 : Math.min(nowMs - this.#lastRunMs, BLOCKED_MS / 2);
     this.#silentMs = beat === this.#lastBeat ? this.#silentMs + passedMs : 0;
@@ -220,6 +221,14 @@ export class StandbyRenewer {
     if (this.#silentMs < BLOCKED_MS) return false;
     this.#silentMs = 0;
     return true;
+  }
+
+  #recordBeat(nowMs: number): void {
+    const ageMs = (nowMs - Atomics.load(this.#heartbeat, HEARTBEAT.atMs)) | 0;
+    // The heartbeat came after the previous run. It states another time if a user's test has faked the clock.
+    const isPlausible = ageMs >= 0 && ageMs <= nowMs - this.#lastRunMs + 1;
+    this.#lastBeatMs = nowMs;
+    this.#idleUntilMs = nowMs - (isPlausible ? ageMs : 0) + IDLE_SLEEP_MS;
   }
 
   #takeUnstarted(): UnstartedJobs[] {
