@@ -1,6 +1,6 @@
-/** Tests that a liveness check which comes early, because it shares the pulse, does not count as a whole interval. */
+/** Tests the liveness checks of a connection: which of them count as a whole interval, and what they cost. */
 import { create, toBinary } from "@bufbuild/protobuf";
-import { beginFrame, FRAME_KIND, StreamWelcomeSchema, WireWriter } from "@kqueuey/contract";
+import { beginFrame, FRAME_KIND, METHOD, StreamWelcomeSchema, WireWriter } from "@kqueuey/contract";
 import { expect, test, vi } from "vitest";
 import type { SocketEvents, Transport } from "../api/transport.ts";
 import { noop } from "../async/noop.ts";
@@ -32,7 +32,7 @@ function open() {
     ready: noop,
     updated: noop,
     goingAway: noop,
-    hasAlternative: () => false,
+    hasAlternative: () => true,
     isNeededForLeases: () => false,
     suspected: noop,
     unused,
@@ -48,7 +48,11 @@ function open() {
     nowMs += ms;
     check();
   };
-  return { connection, unused, checkAfter };
+  const respond = (requestId = 0): void => {
+    beginFrame(writer, { requestId, kind: FRAME_KIND.response, method: METHOD.send });
+    sockets[0]?.received(writer.take());
+  };
+  return { connection, unused, checkAfter, respond };
 }
 
 test("a connection is unused after three whole intervals, however early its first check comes", () => {
@@ -66,4 +70,22 @@ test("responses count as old for a whole interval after a stall, even if another
   expect(connection.responseAgeMs).toBe(5_001);
   checkAfter(1_000);
   expect(connection.responseAgeMs).toBe(0);
+});
+
+test("the responses to a burst of calls do not each scan the polls of many queues", () => {
+  const { connection, respond } = open();
+  let scans = 0;
+  const call = { isLongPoll: false, response: vi.fn(), failed: noop };
+  const poll = {
+    ...call,
+    isLongPoll: true,
+    get mayDelayFailover() {
+      scans += 1;
+      return true;
+    },
+  };
+  for (let queue = 0; queue < 100; queue++) connection.request(METHOD.receive, noop, poll);
+  for (let job = 0; job < 50; job++) respond(connection.request(METHOD.send, noop, call));
+  expect(call.response).toHaveBeenCalledTimes(50);
+  expect(scans).toBeLessThanOrEqual(100);
 });
