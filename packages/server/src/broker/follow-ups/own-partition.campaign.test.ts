@@ -51,6 +51,30 @@ test.each<[string, number, Fields, Fields]>([
   expect(await countDeliveries(bench, "q", next)).toBe(deliveries);
 });
 
+test("at level 10, every follow-up message goes through the courier, as it does on a node of 2.0.0", async () => {
+  const bench = new JobBench({ nodes: 1, pinnedLevel: 10 });
+  await bench.create("q", { partitions: 3 });
+  await bench.sendOne("q", "first");
+  expect(await countDeliveries(bench, "q", {})).toBe(1);
+});
+
+test("a follow-up message that stays in its partition wakes a long poll at any node", async () => {
+  const bench = new JobBench();
+  await bench.create("q", { partitions: 3 });
+  await bench.sendOne("q", "first");
+  let { receiptHandle } = await bench.receiveOne("q");
+  for (const node of bench.cluster.nodes) {
+    const poll = node.broker.receive(context(), "q", { maxMessages: 1, waitMs: 5_000 });
+    await bench.describe("q");
+    bench.cluster.advance(300);
+    const completion = { receiptHandle, messages: [{ queue: "q", message: message("next") }] };
+    await bench.run((broker) => broker.complete(context(), "q", completion));
+    const delivery = await bench.finish(poll);
+    ({ receiptHandle } = must(delivery.messages[0], "the follow-up message"));
+    delivery.written();
+  }
+});
+
 test("a moved queue stores its follow-up messages at once, except in its sealed partition", async () => {
   const bench = new JobBench();
   await bench.create("q");

@@ -87,6 +87,25 @@ test.each([0, 1_000])(
   },
 );
 
+test.each([0, 1_000])(
+  "a message with a delay of %i ms wakes another node if the long poll at its partition's leader was cancelled",
+  async (delayMs) => {
+    const bench = new PartitionBench();
+    await bench.create("q", { partitions: 2 });
+    const leads = ({ engine }: MemoryNode): boolean =>
+      bench.partitionsOf("q").some(({ group }) => engine.replica(group)?.isLeader === true);
+    const { nodes } = bench.cluster;
+    const cancelled = new CallAborter();
+    const polls = nodes.map((node) => poll(node, "q", leads(node) ? cancelled : undefined));
+    await pass(bench, 300);
+    cancelled.abort();
+    await bench.send("q", [message("a", { delayMs })]);
+    await pass(bench, delayMs + 100);
+    expect(nodes.map(({ engine }) => engine.partitions.waitingPolls)).toEqual([0, 0, 0]);
+    expect(await bench.finish(Promise.all(polls))).toContain(1);
+  },
+);
+
 test("the statistics count each waiting receive once, until it is served, cancelled or ended by a shutdown", async () => {
   const bench = new PartitionBench();
   const { cluster } = bench;
