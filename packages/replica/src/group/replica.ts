@@ -297,6 +297,11 @@ export class Replica {
     return this.#leadership?.waitingPolls ?? 0;
   }
 
+  /** True if this replica is the leader, and has collected commands for its next log entry. */
+  get hasOpenEntry(): boolean {
+    return this.#leadership?.proposals.hasOpen === true;
+  }
+
   /** The workers and run times of the group's queues, if this replica is the leader. */
   get work(): Pick<WorkQueries, "metricsOf" | "outcomesOf"> | undefined {
     return this.#leadership?.receives.roster.hasStarted

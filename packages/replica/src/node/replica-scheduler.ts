@@ -94,7 +94,8 @@ export class ReplicaScheduler {
       if (isBusy(replica, nowMs)) return true;
       if (replica.waitingPolls === 0) replica.handleReady();
       else if (replica.schedule.hasInput && replica.run(nowMs, wallMs)) more = true;
-      more ||= isBusy(replica, nowMs);
+      // A confirmed read may have proposed a command, such as a replayed receive, which only a full run writes.
+      more ||= isBusy(replica, nowMs) || replica.hasOpenEntry;
     }
     this.#hasTickedRaft = false;
     return more;
