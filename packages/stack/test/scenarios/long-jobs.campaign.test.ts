@@ -49,4 +49,6 @@ test("a long job survives a failover and a stall, hears of its cancellation, and
     app.kill();
     await stack.sleep(30_000);
     expect(await client.describeQueue("long")).toMatchObject({ inFlight: 0 });
+    const returned = await queue.receive({ maxMessages: 10, waitMs: 10_000 });
+    expect(returned.map(({ text }) => text)).toEqual(["killed"]);
   }));
