@@ -1,5 +1,5 @@
 /** Opens and closes the fleets of the workloads `fleet` and `lone-job`, and warms up their servers. */
-import type { FleetSpec } from "../load-protocol.ts";
+import type { FleetSpec, Measurements } from "../load-protocol.ts";
 import type { Run } from "../run.ts";
 import { seriesOf, warmUp } from "../sampling.ts";
 import type { Subject } from "../subject.ts";
@@ -48,16 +48,15 @@ export async function withFleet(
     if (await run.attempt(`${subject.system.title}, ${what}`, open)) opened.push(subject);
   }
   await work(opened);
-  await atOnce(run, opened, what, async (subject) => {
-    const { workerErrors = 0, duplicated = 0 } = await subject.apply(
-      { kind: "fleet", step: "close" },
-      0,
-    );
-    if (workerErrors + duplicated > 0)
-      throw new Error(
-        `the workers reported ${workerErrors} errors and repeated ${duplicated} jobs`,
-      );
-  });
+  await atOnce(run, opened, what, async (subject) =>
+    assertHealthyFleet(await subject.apply({ kind: "fleet", step: "close" }, 0)),
+  );
+}
+
+/** Throws if the response to a fleet's command shows an error of a worker or a repeated job since the fleet opened. */
+export function assertHealthyFleet({ workerErrors = 0, duplicated = 0 }: Measurements): void {
+  if (workerErrors + duplicated > 0)
+    throw new Error(`the workers reported ${workerErrors} errors and repeated ${duplicated} jobs`);
 }
 
 /** Runs `work` for all subjects concurrently, and returns those for which it succeeded. */

@@ -15,7 +15,7 @@ import { type Series, sampleInTurns, warmUp } from "../sampling.ts";
 import type { Subject } from "../subject.ts";
 import type { System } from "../systems/system.ts";
 import { growBalanced, measureDisk, startBalanced } from "./balanced-cluster.ts";
-import { DEFAULT_FLEET, SATURATE } from "./open-fleet.ts";
+import { assertHealthyFleet, DEFAULT_FLEET, SATURATE } from "./open-fleet.ts";
 
 /** A cluster whose queues are created while it has only its founding nodes. */
 interface ClusterSize {
@@ -141,6 +141,12 @@ async function compare(run: Run, comparison: Comparison): Promise<void> {
   await warmUp(run, warmUpTurns(cases));
   for (const [pid, quota] of cases.flatMap(({ quotas }) => [...quotas])) quota.add(pid);
   await sampleInTurns(run, cases.map(throttledSeries));
+  for (const { subject, layout } of cases.filter(({ load }) => load === SATURATE)) {
+    // A step without jobs only reads the fleet's counts.
+    await run.attempt(titleOf(layout), async () =>
+      assertHealthyFleet(await subject.apply({ kind: "fleet", step: "pace", jobs: 0 }, 0)),
+    );
+  }
 }
 
 /** Starts a cluster, creates the queues of its cases, lets it grow to its full size, and then changes the queues. */
