@@ -98,13 +98,21 @@ test("a missing section is added once, before the next section that the page has
   expect(addSection(page, "b", order)).toBe(page);
 });
 
-test("a case whose title names a load is compared with the first case of that load", () => {
+test("a case is compared with the first case that has the same load", () => {
+  const withLoad = (loadTitle: string, caseTitle: string, rate: number): Sample[] =>
+    series("kqueuey", caseTitle, [rate]).map((sample) => ({ ...sample, loadTitle }));
   const result = resultOf(
-    series("kqueuey", "Batches: 3 nodes", [80]),
-    series("kqueuey", "Batches: 9 nodes", [160]),
-    series("kqueuey", "Jobs: 3 nodes", [10]),
-    series("kqueuey", "Jobs: 9 nodes", [5]),
+    withLoad("Batches", "A", 80),
+    withLoad("Batches", "B", 160),
+    withLoad("Jobs", "C", 10),
+    withLoad("Jobs", "D", 5),
   );
-  const text = formatResult({ caseRatio: "Of 3 nodes", ...TABLE }, result).replaceAll(/ +/g, " ");
-  expect(text).toContain("| 160 | 2 |\n| Jobs: 3 nodes | 10 | 1 |\n| Jobs: 9 nodes | 5 | 0.5 |");
+  const text = formatResult({ caseRatio: "Ratio", ...TABLE }, result).replaceAll(/ +/g, " ");
+  expect(text).toContain("| B | 160 | 2 |\n| C | 10 | 1 |\n| D | 5 | 0.5 |");
+});
+
+test("a colon in the title of a case does not change its reference", () => {
+  const result = resultOf(series("kqueuey", "Plain", [80]), series("kqueuey", "FIFO: 9", [40]));
+  const text = formatResult({ caseRatio: "Ratio", ...TABLE }, result).replaceAll(/ +/g, " ");
+  expect(text).toContain("| FIFO: 9 | 40 | 0.5 |");
 });

@@ -122,7 +122,7 @@ function formatTable({ metrics, caseRatio }: TableOptions, samples: readonly Sam
   const firstCase = (row: readonly Sample[]): Sample[] =>
     inCase(
       ours,
-      ours.filter((sample) => loadOf(sample) === loadOf(row[0])),
+      ours.filter((sample) => sample.loadTitle === row[0]?.loadTitle),
     );
   return layOut(cases, [
     caseColumn,
@@ -179,11 +179,6 @@ function valuesOf(samples: readonly Sample[], metric: string): number[] {
 /** Returns the samples that belong to the same case as the first sample of `row`. */
 function inCase(samples: readonly Sample[], row: readonly Sample[]): Sample[] {
   return samples.filter(({ caseTitle }) => caseTitle === row[0]?.caseTitle);
-}
-
-/** Returns the part of a case's title before its colon, or an empty string if it has none. */
-function loadOf(sample: Sample | undefined): string {
-  return /^(.*):/.exec(sample?.caseTitle ?? "")?.[1] ?? "";
 }
 
 function groupBy(samples: readonly Sample[], keyOf: (sample: Sample) => string): Sample[][] {

@@ -7,6 +7,8 @@ export interface Sample {
   readonly system: { readonly name: string; readonly title: string; readonly variant: string };
   /** It is empty if the workload has no cases. */
   readonly caseTitle: string;
+  /** The load of the case, if the workload has several. A case is compared only with cases that have the same load. */
+  readonly loadTitle?: string | undefined;
   readonly run: number;
   readonly round: number;
   readonly values: Measurements;

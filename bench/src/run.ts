@@ -118,11 +118,11 @@ export class Run {
 
   record(
     { name, title, variant }: System,
-    caseTitle: string,
+    titles: Pick<Sample, "caseTitle" | "loadTitle">,
     round: number,
     values: Measurements,
   ): void {
-    this.#deps.onSample({ system: { name, title, variant }, caseTitle, round, values });
+    this.#deps.onSample({ system: { name, title, variant }, ...titles, round, values });
   }
 
   /** Registers a step that runs after the servers have stopped, or when this process exits. */

@@ -14,6 +14,8 @@ const WARM_UP_TURN_SECONDS = 2;
 export interface Series {
   readonly system: System;
   readonly caseTitle: string;
+  /** See `Sample.loadTitle`. */
+  readonly loadTitle?: string;
   readonly sample: (ms: number) => Promise<Measurements>;
 }
 
@@ -40,8 +42,16 @@ export async function warmUp(
 export async function sampleInTurns(run: Run, all: readonly Series[]): Promise<void> {
   let healthy = all;
   for (let round = 0; round < run.settings.samples; round++) {
-    const succeeded = await runRound(run, healthy, async ({ system, caseTitle, sample }) =>
-      run.record(system, caseTitle, round, await sample(run.settings.seconds * 1_000)),
+    const succeeded = await runRound(
+      run,
+      healthy,
+      async ({ system, caseTitle, loadTitle, sample }) =>
+        run.record(
+          system,
+          { caseTitle, loadTitle },
+          round,
+          await sample(run.settings.seconds * 1_000),
+        ),
     );
     healthy = succeeded.toReversed();
   }

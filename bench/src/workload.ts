@@ -12,10 +12,9 @@ export interface Workload {
   /** The label of each reported metric. Ratios use the first metric. */
   readonly metrics: Readonly<Record<string, string>>;
   /**
-   * The heading of a column that divides each case by the first one, or by the first one with the same load if the
-   * titles have the form "load: case". A table with this column has one row per case, and shows the other systems in
-   * further columns. With `false`, the table has one column per system, which shows the first metric, followed by the
-   * ratios.
+   * The heading of a column that divides each case by the first one, or by the first one with the same `loadTitle`. A
+   * table with this column has one row per case, and shows the other systems in further columns. With `false`, the
+   * table has one column per system, which shows the first metric, followed by the ratios.
    */
   readonly caseRatio?: string | false;
   /** The chart of the README, if this workload provides it. */

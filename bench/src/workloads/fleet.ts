@@ -162,7 +162,10 @@ function measureBurst(run: Run, subjects: readonly Subject[]): Promise<void> {
           { kind: "fleet", step: "burst", jobs: spec.workers },
           0,
         );
-        run.record(subject.system, title, round, { result: workersReached, ...values });
+        run.record(subject.system, { caseTitle: title }, round, {
+          result: workersReached,
+          ...values,
+        });
       }
     }),
   );
@@ -176,9 +179,9 @@ function measureIdleWorkers(run: Run, subjects: readonly Subject[]): Promise<voi
     atOnce(run, opened, title, async (subject) => {
       await pause(run.scaled(SETTLE_MS));
       const values = await serverCpu(subject, run.scaled(IDLE.observeMs));
-      run.record(subject.system, title, 0, values);
+      run.record(subject.system, { caseTitle: title }, 0, values);
       const result = values["anonymousMiB"] ?? 0;
-      run.record(subject.system, TITLES.idleMemory(workers), 0, { result });
+      run.record(subject.system, { caseTitle: TITLES.idleMemory(workers) }, 0, { result });
     }),
   );
 }
@@ -207,7 +210,7 @@ async function measureRunningJobs(run: Run, subjects: readonly Subject[]): Promi
         await pause(run.scaled(SETTLE_MS));
         run.record(
           subject.system,
-          title,
+          { caseTitle: title },
           0,
           await serverCpu(subject, run.scaled(RUNNING.observeMs)),
         );
@@ -232,7 +235,7 @@ function measureRareJob(run: Run, subjects: readonly Subject[]): Promise<void> {
       await pace(subject, RARE.warmUpJobs, RARE.warmUpJobs * gapMs);
       for (let round = 0; round < RARE.jobs; round++) {
         const { clientCpuMs = 0, ...values } = await pace(subject, 1, gapMs);
-        run.record(subject.system, title, round, { result: clientCpuMs, ...values });
+        run.record(subject.system, { caseTitle: title }, round, { result: clientCpuMs, ...values });
       }
     }),
   );

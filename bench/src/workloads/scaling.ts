@@ -273,7 +273,7 @@ function throttledSeries({ subject, quotas, layout, load, leaders, disk }: Scali
     const busiest = shares.sort((a, b) => b - a).slice(0, leaders);
     return { throttledPercent: 100 * median(busiest), leaders, ...disk, ...values };
   };
-  return { system: subject.system, caseTitle: titleOf(layout), sample };
+  return { system: subject.system, caseTitle: titleOf(layout), loadTitle: layout.load, sample };
 }
 
 function titleOf({ load, title }: Layout): string {
