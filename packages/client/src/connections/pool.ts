@@ -95,17 +95,17 @@ export class Pool {
   /**
    * Returns a connection for a call about `queue`, or undefined while none is usable, in which case the caller waits
    * with `whenUsable`. `avoid` is returned only if no other connection is usable. `key` selects one partition if the
-   * queue has several. Unless `mayDelayReconnect` is true, the call ends the delay of a reconnection.
+   * queue has several. Unless `mayDelayFailover` is true, the call ends the delay of a reconnection.
    */
   pick(
     queue: string,
     avoid: Connection | undefined,
     key?: PartitionKey,
-    mayDelayReconnect = false,
+    mayDelayFailover = false,
   ): Connection | undefined {
     this.#start();
     if (this.#reconnectDelay.isActive) {
-      if (mayDelayReconnect) return undefined;
+      if (mayDelayFailover) return undefined;
       this.#reconnectDelay.cancel();
     }
     if (avoid !== undefined) return this.#nextAfter(avoid);

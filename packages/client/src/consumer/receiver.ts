@@ -165,7 +165,7 @@ export class Receiver {
       partitionKey: "",
       mutates: true,
       isLongPoll,
-      mayDelayReconnect: isWorkerPoll && this.#outlastsDelay(visibilityTimeoutMs),
+      mayDelayFailover: isWorkerPoll && this.#outlastsDelay(visibilityTimeoutMs),
       seeksLeader: false,
       isOptional: poll.isUnshared,
       permitTimeoutMs: isLongPoll ? longestMs : undefined,

@@ -24,8 +24,11 @@ export interface Call<A> {
   readonly isLongPoll: boolean;
   /** Set for a send or a publish. No other call waits for the window of its connection. */
   readonly send?: WindowedSend;
-  /** Whether the call may wait while a large fleet reconnects, as most polls of workers may. */
-  readonly mayDelayReconnect?: boolean;
+  /**
+   * Whether the call can bear a slower failover, as most polls of workers can. It then waits while a large fleet
+   * reconnects, and needs no fast detection of a silent node.
+   */
+  readonly mayDelayFailover?: boolean;
   /** If true, the pool takes a node that responds without a leader hint for the leader. `write` may change it. */
   seeksLeader?: boolean;
   /** Whether the caller already holds a permit for this call. */

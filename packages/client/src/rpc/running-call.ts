@@ -127,7 +127,7 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
   }
 
   get mayDelayFailover(): boolean {
-    return this.#call.mayDelayReconnect === true;
+    return this.#call.mayDelayFailover === true;
   }
 
   get isLongPoll(): boolean {
@@ -288,8 +288,8 @@ export class RunningCall<A> implements ResponseSink, StuckCall, LongPoll {
       this.#onAbort();
       return;
     }
-    const { queue, method, partitionKey, newFeature, mayDelayReconnect, send } = this.#call;
-    const connection = this.#pool.pick(queue, avoid, partitionKey, mayDelayReconnect);
+    const { queue, method, partitionKey, newFeature, mayDelayFailover, send } = this.#call;
+    const connection = this.#pool.pick(queue, avoid, partitionKey, mayDelayFailover);
     if (connection === undefined) {
       const rejection = this.#pool.configurationError();
       if (rejection !== undefined) {
