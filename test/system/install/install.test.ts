@@ -63,7 +63,7 @@ describe("the installed client package", () => {
       readFileSync(join(project.client, "package.json"), "utf8"),
     );
     expect(manifest).toMatchObject({
-      engines: { node: ">=20.19" },
+      engines: { node: "^20.19.0 || >=22.3.0" },
       license: "MIT",
       publishConfig: { provenance: true },
     });
