@@ -91,3 +91,17 @@ test("a FIFO follow-up message goes through the courier, because an older genera
   await bench.sendOne("q.fifo", "first", { ...GROUP, deduplicationId: "first" });
   expect(await countDeliveries(bench, "q.fifo", { ...GROUP, deduplicationId: "next" })).toBe(1);
 });
+
+test("a FIFO follow-up message is dropped if an older generation knows its deduplication id", async () => {
+  const bench = new JobBench({ nodes: 1 });
+  const next = { ...GROUP, deduplicationId: "next" };
+  await bench.create("q.fifo", FIFO);
+  await bench.sendOne("q.fifo", "next", next);
+  await bench.drain("q.fifo");
+  await bench.set("q.fifo", { partitions: 2 });
+  await bench.sendOne("q.fifo", "first", { ...GROUP, deduplicationId: "first" });
+  const { receiptHandle } = await bench.receiveOne("q.fifo");
+  const messages = [{ queue: "q.fifo", message: message("next", next) }];
+  await bench.run((broker) => broker.complete(context(), "q.fifo", { receiptHandle, messages }));
+  expect(await bench.drain("q.fifo")).toEqual([]);
+});
