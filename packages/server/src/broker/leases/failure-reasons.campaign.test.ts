@@ -59,3 +59,20 @@ test.each([{}, { useRetryPolicy: true }])(
     expect(await failOn(broker, "q", {})).toBe("postgres://…@db/shop is down");
   },
 );
+
+test.each([
+  ["401 for Bearer\n\tx", "401 for Bearer …"],
+  ["dump --token\tx --all", "dump --token\t… --all"],
+  ["Authorization:\r\n x y\nHost: a", "Authorization:\r\n …\nHost: a"],
+  ["Cookie: \n x", "Cookie: \n …"],
+  ['{"cookie": " x"}', '{"cookie": " …"}'],
+  ["curl\t-u\tapp:x failed", "curl\t-u\tapp:… failed"],
+  ["Bearer\npassword: x", "Bearer …: …"],
+])("a node redacts a secret after a tab or a line break in %j", async (failure, stored) => {
+  const { broker } = new MemoryCluster();
+  await broker.createQueue(call, "q", { attributes: {}, extra: {}, tags: {} });
+  await broker.send(call, "q", [{ body: encodeUtf8("order 7"), attributes: [] }]);
+  await failOn(broker, "q", { failure });
+  expect(await failOn(broker, "q", { failure: stored })).toBe(stored);
+  expect(await failOn(broker, "q", {})).toBe(stored);
+});
