@@ -3,14 +3,12 @@
  * explicitly. The clock also advances by itself while a call is waiting for the cluster, for example for an election, a
  * retry or a delayed response.
  */
-import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 import type { MemoryCluster } from "@kqueuey/server/testing";
 import type { Timers } from "../api/transport.ts";
+import { realTimers } from "../async/real-timers.ts";
 import { HangDetector } from "./hang-detector.ts";
 import { type CallState, IdleSkipper } from "./idle-skipper.ts";
 
-/** The real timer functions, captured at load time because a test may install fake timers. */
-const host = { setImmediate, setTimeout, clearTimeout };
 /** The step by which time advances for waiting calls. */
 const NEEDED_STEP_MS = 10;
 /** A condition may depend on the clock, so `until` skips nothing at first, and then only this share of its wait at once. */
@@ -110,7 +108,7 @@ export class ClusterTime implements Timers {
     for (let iterations = 0; iterations < ITERATIONS_MAX; iterations++) {
       const before = this.#events;
       // One event-loop iteration runs all pending promise callbacks, including those that they trigger.
-      await new Promise<void>((resolve) => host.setImmediate(resolve));
+      await new Promise<void>((resolve) => realTimers.setImmediate(resolve));
       this.#skipper.wakeIfChanged();
       if (this.#events === before) return;
     }
@@ -128,7 +126,7 @@ export class ClusterTime implements Timers {
 
 /** Schedules a real timer that does not keep the process alive. */
 function scheduleUnref(delayMs: number, run: () => void): () => void {
-  const timer = host.setTimeout(run, delayMs);
+  const timer = realTimers.setTimeout(run, delayMs);
   timer.unref();
-  return () => host.clearTimeout(timer);
+  return () => realTimers.clearTimeout(timer);
 }

@@ -2,13 +2,11 @@
  * Limits how long a worker starts handlers without returning to the event loop. Handlers that compute, or that await
  * only settled promises, would otherwise run back to back while signals, timers and acknowledgements wait.
  */
-import { setImmediate } from "node:timers";
 import type { Timers } from "../api/transport.ts";
 import { HostTime } from "../async/host-time.ts";
+import { realTimers } from "../async/real-timers.ts";
 
 const SLICE_MS = 10;
-/** The real function, captured at load time because a user's test may install fake timers. */
-const nextIteration = setImmediate;
 
 /** The time that one worker has spent in the current iteration of the event loop. */
 export class TimeSlice {
@@ -30,7 +28,7 @@ export class TimeSlice {
     if (this.#state === "idle") {
       this.#state = "running";
       this.#endsMs = nowMs + SLICE_MS;
-      nextIteration(this.#end);
+      realTimers.setImmediate(this.#end);
     } else if (nowMs >= this.#endsMs) this.#state = "exhausted";
     return this.#state === "running";
   }
@@ -41,7 +39,7 @@ export class TimeSlice {
       return;
     }
     // If the slice began in the poll phase, the event loop has not polled since then, so wait for one more iteration.
-    nextIteration(() => {
+    realTimers.setImmediate(() => {
       this.#state = "idle";
       this.#resume();
     });
