@@ -37,6 +37,7 @@ function appendOf(data: Uint8Array): Chunks {
 function createEnd(isConnected = true) {
   const sent: Uint8Array[] = [];
   const delivered: Uint8Array[] = [];
+  const clock = { nowMs: 0 };
   const links = new PeerLinks({
     ports: {
       net: { send: (_to, _channel, frame) => sent.push(join(frame)) > 0 },
@@ -45,14 +46,14 @@ function createEnd(isConnected = true) {
     },
     isConnected: () => isConnected,
     deliver: (_from, _channel, frame) => delivered.push(frame),
-    nowMs: () => 0,
+    nowMs: () => clock.nowMs,
     wallMs: () => 0,
   });
   const receive = (frames: Uint8Array[]): void => {
     for (const frame of frames.splice(0)) links.onFrame(PEER, "main", frame);
     links.run(0);
   };
-  return { links, sent, delivered, receive };
+  return { links, sent, delivered, receive, clock };
 }
 
 function exchange(one: ReturnType<typeof createEnd>, other: ReturnType<typeof createEnd>): void {
@@ -90,6 +91,20 @@ describe("PeerLinks", () => {
     one.links.send(PEER, "main", frame);
     other.receive(one.sent.toReversed().flatMap((each) => [each, each]));
     expect(other.delivered).toEqual([join(frame)]);
+  });
+
+  test("a node needs ticks while a large frame is arriving, and only briefly afterwards", () => {
+    const [one, other] = [createEnd(), createEnd()];
+    one.links.send(PEER, "main", appendOf(bytesOf(2_000)));
+    other.receive(one.sent);
+    other.clock.nowMs = 400;
+    expect([one.links.hasTransfers, other.links.hasTransfers]).toEqual([true, true]);
+    one.receive(other.sent);
+    exchange(one, other);
+    expect(other.delivered).toHaveLength(1);
+    expect(other.links.hasTransfers).toBe(true);
+    other.clock.nowMs = 500;
+    expect([one.links.hasTransfers, other.links.hasTransfers]).toEqual([false, false]);
   });
 
   test("a link whose whole window was lost resumes, and never delivers the incomplete frame", () => {

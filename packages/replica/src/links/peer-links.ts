@@ -34,6 +34,8 @@ const QUEUED_BYTES_MAX: Readonly<Record<Urgency, number>> = {
 const IDS_PER_PROCESS = 2 ** 20;
 /** The links count as busy for this long after a fragment has arrived or has been confirmed. */
 const BUSY_MS = 2_000;
+/** After the last fragment of a frame, the next frame of the same transfer is expected for this long. */
+const NEXT_FRAME_MS = 50;
 /** An engine that has transfers and is not stalled runs at least this often. */
 const RUN_EVERY_MS = 10;
 const STALL_MS_MAX = 60_000;
@@ -66,6 +68,7 @@ export class PeerLinks implements Net {
   readonly #probes = new Map<NodeId, number>();
   #lastId: number | undefined;
   #busyUntilMs = 0;
+  #expectsFragmentUntilMs = 0;
   #ranMs = 0;
 
   constructor(deps: PeerLinksDeps) {
@@ -135,8 +138,7 @@ export class PeerLinks implements Net {
       else if (message?.kind === "discard") this.#receiverOf(from).take(message.id);
       else if (message?.kind === "spliced") frame = this.#receiverOf(from).splice(message);
       else if (message?.kind === "fragment") {
-        this.#busyUntilMs = this.#deps.nowMs() + BUSY_MS;
-        frame = this.#receiverOf(from).add(message, this.#deps.nowMs());
+        frame = this.#onFragment(from, message);
         if (message.destination === "bulk") destination = "bulk";
       }
       this.#deps.ports.buffers?.release(outer);
@@ -171,7 +173,7 @@ export class PeerLinks implements Net {
   get hasTransfers(): boolean {
     for (const { sender } of this.#outgoing.values())
       if (sender.hasBacklog || sender.window.awaitedProbe !== undefined) return true;
-    return this.isBusy;
+    return this.#deps.nowMs() < this.#expectsFragmentUntilMs;
   }
 
   /** Returns true if a large frame of the kind that `isWanted` recognises is arriving from a peer. */
@@ -187,6 +189,18 @@ export class PeerLinks implements Net {
   /** Returns for how long before this run the process may have been too busy to read or write its sockets. */
   #stallMs(nowMs: number): number {
     return Math.min(STALL_MS_MAX, Math.max(0, Math.floor(nowMs - this.#ranMs) - RUN_EVERY_MS));
+  }
+
+  /** Returns the frame that the fragment completes, if any. */
+  #onFragment(
+    from: NodeId,
+    fragment: Extract<LinkMessage, { kind: "fragment" }>,
+  ): Uint8Array | undefined {
+    const nowMs = this.#deps.nowMs();
+    const isLast = fragment.offset + fragment.bytes.length === fragment.length;
+    this.#busyUntilMs = nowMs + BUSY_MS;
+    this.#expectsFragmentUntilMs = nowMs + (isLast ? NEXT_FRAME_MS : BUSY_MS);
+    return this.#receiverOf(from).add(fragment, nowMs);
   }
 
   #onEcho(from: NodeId, echo: Extract<LinkMessage, { kind: "echo" }>): void {
