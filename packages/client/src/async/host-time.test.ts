@@ -149,3 +149,17 @@ describe("HostTime.onPulse", () => {
     expect(real).toHaveBeenCalledOnce();
   });
 });
+
+test("a pending long timer keeps its time when fake timers are installed and removed", async () => {
+  const time = new HostTime();
+  const onPulse = (): Promise<number> => new Promise((resolve) => time.pulse.onPulse(resolve));
+  const fired = vi.fn();
+  const cancel = time.schedule(HOUR_MS, fired);
+  vi.useFakeTimers();
+  vi.advanceTimersByTime(2 * HOUR_MS);
+  await onPulse();
+  vi.useRealTimers();
+  await onPulse();
+  cancel();
+  expect(fired).not.toHaveBeenCalled();
+});
