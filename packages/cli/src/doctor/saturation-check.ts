@@ -2,9 +2,9 @@
  * The check of `kqueuey doctor` for leaders that are saturated while other nodes have room. The cluster never corrects
  * this by itself, because a queue stays in its Raft group, and the planner ignores traffic.
  *
- * The advice follows the benchmarks `scaling` and `hot-queue`. Spreading queues shows no gain while every node
+ * The advice follows the benchmarks `scaling` and `hot-queue`. Spreading queues shows no clear gain while every node
  * replicates every queue. Partitions make every call more expensive, so only a queue that dominates its node gets one
- * more. Other queues are moved whole, which helps only if they are used in batches.
+ * more. Other queues are moved whole, which has been measured to help if they are used in batches.
  */
 import type { ClusterClient, ClusterStatus, QueueDescription } from "@kqueuey/client";
 import { dataGroupsOf, KQueueyError, RELAXED_LIMITS } from "@kqueuey/contract";

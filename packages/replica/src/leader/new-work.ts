@@ -22,7 +22,7 @@ const DEFAULT_LIMITS: PacingLimits = {
 const MESSAGES_PER_CALL = 16;
 const OVERLOADED = failure(
   "THROTTLED",
-  "the queue's leader is overloaded and has not executed the call: retry later, send in batches, or add partitions",
+  "the queue's leader is overloaded and has not executed the call: retry later, or send in batches",
   "overloaded",
 );
 
