@@ -63,9 +63,14 @@ test.each([{}, { useRetryPolicy: true }])(
 test.each([
   ["401 for Bearer\n\tx", "401 for Bearer …"],
   ["dump --token\tx --all", "dump --token\t… --all"],
-  ["Authorization:\r\n x y\nHost: a", "Authorization:\r\n …\nHost: a"],
-  ["Cookie: \n x", "Cookie: \n …"],
-  ['{"cookie": " x"}', '{"cookie": " …"}'],
+  ["Authorization:\r\n x y\nHost: a", "Authorization:…\n …\nHost: a"],
+  ["Cookie: \n x", "Cookie:…\n …"],
+  ['cookie:\\"\tsid=x', 'cookie:\\"…'],
+  ["scheme=Basic\r\nAuthorization:\tx", "scheme=Basic …:…"],
+  [
+    "no cookie:\n    at basic\n    at f (a.js:1:1)",
+    "no cookie:\n    at basic\n    at f (a.js:1:1)",
+  ],
   ["curl\t-u\tapp:x failed", "curl\t-u\tapp:… failed"],
   ["Bearer\npassword: x", "Bearer …: …"],
 ])("a node redacts a secret after a tab or a line break in %j", async (failure, stored) => {
