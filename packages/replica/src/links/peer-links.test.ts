@@ -107,6 +107,17 @@ describe("PeerLinks", () => {
     expect([one.links.hasTransfers, other.links.hasTransfers]).toEqual([false, false]);
   });
 
+  test("a frame that one peer completes does not end the ticks for another peer's frame", () => {
+    const [slow, fast, receiver] = [createEnd(), createEnd(), createEnd()];
+    slow.links.send(PEER, "main", appendOf(bytesOf(2_000)));
+    fast.links.send(PEER, "main", appendOf(bytesOf(200)));
+    receiver.receive(slow.sent);
+    for (const frame of fast.sent) receiver.links.onFrame(nodeId(3), "main", frame);
+    receiver.clock.nowMs = 400;
+    expect(receiver.delivered).toHaveLength(1);
+    expect(receiver.links.hasTransfers).toBe(true);
+  });
+
   test("a link whose whole window was lost resumes, and never delivers the incomplete frame", () => {
     const [one, other] = [createEnd(), createEnd()];
     const next = appendOf(bytesOf(500));

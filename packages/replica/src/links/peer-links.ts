@@ -66,9 +66,10 @@ export class PeerLinks implements Net {
   readonly #receivers = new Map<NodeId, LinkReceiver>();
   /** The newest probe that each peer has sent since the last `run`. */
   readonly #probes = new Map<NodeId, number>();
+  /** Until when a further fragment is expected from each peer. */
+  readonly #expectedUntilMs = new Map<NodeId, number>();
   #lastId: number | undefined;
   #busyUntilMs = 0;
-  #expectsFragmentUntilMs = 0;
   #ranMs = 0;
 
   constructor(deps: PeerLinksDeps) {
@@ -173,7 +174,9 @@ export class PeerLinks implements Net {
   get hasTransfers(): boolean {
     for (const { sender } of this.#outgoing.values())
       if (sender.hasBacklog || sender.window.awaitedProbe !== undefined) return true;
-    return this.#deps.nowMs() < this.#expectsFragmentUntilMs;
+    const nowMs = this.#deps.nowMs();
+    for (const untilMs of this.#expectedUntilMs.values()) if (nowMs < untilMs) return true;
+    return false;
   }
 
   /** Returns true if a large frame of the kind that `isWanted` recognises is arriving from a peer. */
@@ -199,7 +202,7 @@ export class PeerLinks implements Net {
     const nowMs = this.#deps.nowMs();
     const isLast = fragment.offset + fragment.bytes.length === fragment.length;
     this.#busyUntilMs = nowMs + BUSY_MS;
-    this.#expectsFragmentUntilMs = nowMs + (isLast ? NEXT_FRAME_MS : BUSY_MS);
+    this.#expectedUntilMs.set(from, nowMs + (isLast ? NEXT_FRAME_MS : BUSY_MS));
     return this.#receiverOf(from).add(fragment, nowMs);
   }
 
