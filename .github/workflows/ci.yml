@@ -275,7 +275,7 @@ jobs:
       # Trusted publishing needs npm 11.5.1 or later, which this version of Node includes.
       - uses: actions/setup-node@v6
         with:
-          node-version: "24.24.0"
+          node-version: "24.24.1"
       - uses: actions/download-artifact@v7
         with:
           name: release

@@ -4,7 +4,7 @@
 # A node with access keys and with peers also needs KQUEUEY_PEER_TLS_DIRECTORY or KQUEUEY_PEER_AUTH.
 
 # The default has the version in .nvmrc. Another base image must provide Node.js 24, npm, a shell and /usr/bin/env.
-ARG BASE_IMAGE=docker.io/library/node:24.24.0-slim
+ARG BASE_IMAGE=docker.io/library/node:24.24.1-slim
 
 # The bundle has no native code, so one build on the builder's own architecture serves every target architecture.
 FROM --platform=$BUILDPLATFORM $BASE_IMAGE AS build

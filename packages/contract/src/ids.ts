@@ -13,8 +13,7 @@ export type ReceiptHandle = Brand<string, "ReceiptHandle">;
 
 /** A parsed value, or the reason why parsing failed. */
 export type Parsed<T> =
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly reason: string };
+  { readonly ok: true; readonly value: T } | { readonly ok: false; readonly reason: string };
 
 /** Longest queue name, in characters. */
 export const QUEUE_NAME_LENGTH_MAX = 80;

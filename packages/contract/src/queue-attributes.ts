@@ -17,8 +17,7 @@ import type { QueueFeature } from "./queue-features.ts";
 export type JobAttributeName = Exclude<keyof JobAttributes, keyof Message>;
 /** The name of any queue attribute. */
 export type AttributeName =
-  | Exclude<keyof QueueAttributes, keyof Message | "jobs" | "retentionOff">
-  | JobAttributeName;
+  Exclude<keyof QueueAttributes, keyof Message | "jobs" | "retentionOff"> | JobAttributeName;
 
 /** The type of an attribute in its protobuf message. */
 export type AttributeValue<Name extends AttributeName> = NonNullable<

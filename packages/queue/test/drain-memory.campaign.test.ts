@@ -37,7 +37,7 @@ test.each(cases)(
     advance(driver, 300_000);
     let setbackCount = 0;
     const hasSetback = (): boolean => random.chance(1, 200) && ++setbackCount > 0;
-    for (let received = 0; received < JOBS / 2; ) {
+    for (let received = 0; received < JOBS / 2;) {
       const count = work(driver, random.between(1, 200), hasSetback, act);
       // A job that waits for its retry blocks its FIFO group.
       if (count === 0) break;

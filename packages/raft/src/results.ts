@@ -10,8 +10,7 @@ export type ProposeResult =
 
 /** On success, a `ReadState` with the same context follows, unless leadership is lost first. */
 export type ReadIndexResult =
-  | { readonly ok: true }
-  | { readonly ok: false; readonly reason: "not-leader" | "full" };
+  { readonly ok: true } | { readonly ok: false; readonly reason: "not-leader" | "full" };
 
 /** The target of a leadership transfer that has started, or the reason why none started. */
 export type TransferResult =

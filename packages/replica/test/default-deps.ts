@@ -104,7 +104,7 @@ export function topicPortDefaults() {
     acceptsCopies: () => true,
     filterMessage: () => () => true,
     runInSlices: (steps, done) => {
-      for (let isDone = false; !isDone; ) isDone = steps.next().done === true;
+      for (let isDone = false; !isDone;) isDone = steps.next().done === true;
       done(false);
     },
   } satisfies Partial<EnginePorts>;

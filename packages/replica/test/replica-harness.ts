@@ -154,7 +154,7 @@ export class ReplicaHarness {
 
   /** Runs the replica until there is no more work at the current time. */
   run(): void {
-    for (let isBusy = true; isBusy; ) {
+    for (let isBusy = true; isBusy;) {
       if (!this.isDiskStuck) this.disk.run();
       for (const task of this.#deferred.splice(0)) task();
       this.#ticks.beginRun();
@@ -167,7 +167,7 @@ export class ReplicaHarness {
 
   /** Advances the clock by `ms`, stopping early and returning true once `until` holds. */
   pass(ms: number, until: () => boolean = () => false): boolean {
-    for (const endMs = this.#nowMs + ms; this.#nowMs < endMs; ) {
+    for (const endMs = this.#nowMs + ms; this.#nowMs < endMs;) {
       this.#nowMs += 10;
       this.storage.tick(this.now);
       this.replica.tick(this.now, this.wall);

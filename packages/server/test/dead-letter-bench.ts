@@ -71,7 +71,7 @@ export class DeadLetterBench extends PublishBench {
   async bodies(request: RpcRequestInit<"peekMessages">): Promise<string[]> {
     const bodies: string[] = [];
     const query = create(descriptorOf("peekMessages").input, request);
-    for (let after: bigint | undefined = 0n; after !== undefined; ) {
+    for (let after: bigint | undefined = 0n; after !== undefined;) {
       const page: RpcResponse<"peekMessages"> = await this.call("peekMessages", {
         ...query,
         after,

@@ -186,7 +186,7 @@ async function receiveAll(
   settle: (messages: readonly Receipt[]) => Promise<unknown>,
 ): Promise<void> {
   const queue = client.queue(name);
-  for (let left = items.length; left > 0; ) {
+  for (let left = items.length; left > 0;) {
     const messages = await queue.receive({
       maxMessages: Math.min(left, RECEIVE_MAX),
       waitMs: 20_000,

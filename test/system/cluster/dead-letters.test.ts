@@ -73,7 +73,7 @@ class User {
 
   async textsIn(queue: string): Promise<string[]> {
     const texts: string[] = [];
-    for (let after: number | undefined = 0; after !== undefined; ) {
+    for (let after: number | undefined = 0; after !== undefined;) {
       const page = await this.client.peekMessages(queue, { state: "all", limit: 100, after });
       texts.push(...page.messages.map(({ text = "" }) => text));
       after = page.nextAfter;

@@ -144,7 +144,7 @@ async function leaderOfBudget(client: ClusterClient): Promise<number> {
 async function removeTenant(client: ClusterClient, queues: readonly string[]): Promise<number> {
   for (const queue of queues) await client.pauseGroup(queue, REMOVED);
   let total = 0;
-  for (let found = 1; found > 0; ) {
+  for (let found = 1; found > 0;) {
     found = 0;
     for (const queue of queues) {
       const { cancelled, running, moving } = await client

@@ -90,7 +90,7 @@ test("turning off a history deletes its records only after a confirmation that c
   await client.createQueue("recorded", { attributes: { historyMs: 3_600_000 } });
   const queue = client.queue("recorded");
   await queue.sendBatch(Array.from({ length: 500 }, () => "job"));
-  for (let left = 500; left > 0; )
+  for (let left = 500; left > 0;)
     left -= (await queue.tombstone(await queue.receive({ maxMessages: 100 }))).length;
   const historyMs = async () => (await client.describeQueue("recorded")).attributes.historyMs;
   const page = await open("/queues/recorded/settings");

@@ -55,7 +55,7 @@ describe("disk faults", () => {
         return reports.every((conditions) => conditions.includes("disk.full"));
       };
       let bytes = 0;
-      for (let queue = "bulk"; ; ) {
+      for (let queue = "bulk"; ;) {
         const result = await sendOne(testbed, queue);
         // While only one disk is full, that node rejects sends until it has handed over its groups.
         if (result === "STORAGE_FULL" && (await bothAreFull())) break;

@@ -83,7 +83,7 @@ export class SmallDisks {
   /** Fills all free space with a ballast file. */
   async fill(id: number): Promise<void> {
     const ballast = join(this.mountOf(id), BALLAST);
-    for (let allocated = 0; ; ) {
+    for (let allocated = 0; ;) {
       const { bavail, bsize } = statfsSync(this.mountOf(id));
       let bytes = bavail * bsize;
       if (bytes < FULL_BYTES) return;

@@ -138,7 +138,7 @@ export async function* teeTo(
 ): AsyncGenerator<Uint8Array, void> {
   for await (const chunk of source) {
     // A disk that is filling up accepts a partial write and fails only the next one.
-    for (let at = 0; at < chunk.length; ) at += (await target.write(chunk, at)).bytesWritten;
+    for (let at = 0; at < chunk.length;) at += (await target.write(chunk, at)).bytesWritten;
     yield chunk;
   }
 }

@@ -114,7 +114,7 @@ export class S3Store implements BackupStore {
   /** Yields every object below `prefix`. Throws unless the store confirms that the listing is complete. */
   async *#files(prefix: string): AsyncGenerator<StoredFile, void> {
     const tokens = new Set<string>();
-    for (let from: string | undefined; ; ) {
+    for (let from: string | undefined; ;) {
       const input = { Bucket: this.#bucket, Prefix: prefix, ContinuationToken: from };
       const page = await this.#request((options) =>
         this.#client.send(new ListObjectsV2Command(input), options),

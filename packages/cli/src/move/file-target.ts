@@ -72,7 +72,7 @@ class FileTarget implements Target {
     if (messages.length === 0) return 0;
     const bytes = Buffer.from(messages.map(formatLine).join(""));
     // If the file is rotated during the write, it may be compressed without the batch, so the new file gets it too.
-    for (let isStored = false; !isStored; ) {
+    for (let isStored = false; !isStored;) {
       const file = await this.#currentFile();
       const end = await append(file, bytes);
       if (end === undefined || !(await hasTail(file, this.#tail)))
@@ -131,7 +131,7 @@ async function append(file: MessageFile, bytes: Buffer): Promise<number | undefi
   const { handle } = file;
   const start = await endLastLine(file);
   // `appendFile` writes in chunks, between which another move could append. A short write means that the disk is full.
-  for (let written = 0; written < bytes.length; )
+  for (let written = 0; written < bytes.length;)
     written += (await handle.write(bytes, written)).bytesWritten;
   await handle.datasync();
   const end = start + bytes.length;
@@ -144,7 +144,7 @@ async function append(file: MessageFile, bytes: Buffer): Promise<number | undefi
 
 /** Removes the partial line of an interrupted write, whose message is still in its source. Returns the file's size. */
 async function endLastLine(file: MessageFile): Promise<number> {
-  for (let previousSize = -1; ; ) {
+  for (let previousSize = -1; ;) {
     const { size } = await file.handle.stat();
     if (size === 0 || (await readAt(file, size - 1, 1))[0] === LINE_FEED) return size;
     if (size === previousSize) await repairLastLine(file, size);

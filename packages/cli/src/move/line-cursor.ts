@@ -100,7 +100,7 @@ export class LineCursor {
 
 function splitLines(bytes: Buffer, limit: number): Buffer[] {
   const lines: Buffer[] = [];
-  for (let start = 0; start < bytes.length && lines.length < limit; ) {
+  for (let start = 0; start < bytes.length && lines.length < limit;) {
     const at = bytes.indexOf(LINE_FEED, start);
     const end = at < 0 ? bytes.length : at + 1;
     lines.push(bytes.subarray(start, end));

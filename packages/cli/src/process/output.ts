@@ -12,7 +12,7 @@ export function fileOutput(write: (bytes: Uint8Array, from: number) => number): 
   return new Writable({
     write(bytes: Uint8Array, _encoding, done) {
       try {
-        for (let at = 0; at < bytes.length; ) at += write(bytes, at);
+        for (let at = 0; at < bytes.length;) at += write(bytes, at);
         done();
       } catch (error) {
         done(error instanceof Error ? error : new Error(String(error)));

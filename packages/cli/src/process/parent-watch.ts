@@ -24,7 +24,7 @@ export class ParentWatch {
 
   constructor(pid: number, read: ReadProcess = readProcess) {
     this.#read = read;
-    for (let at = pid; !this.#parents.has(at); ) {
+    for (let at = pid; !this.#parents.has(at);) {
       const info = read(at);
       if (info?.isUnderNpm !== true) return;
       this.#parents.set(at, info.parent);

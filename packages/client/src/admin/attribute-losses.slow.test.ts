@@ -13,7 +13,7 @@ async function start(partitions = 1) {
   const reader = readerOf(client, new AbortController().signal);
   const finish = async (count: number): Promise<void> => {
     await queue.sendBatch(Array(count).fill("job"));
-    for (let left = count; left > 0; ) {
+    for (let left = count; left > 0;) {
       const messages = await queue.receive({ maxMessages: 1_000, waitMs: 1_000 });
       await queue.tombstone(messages);
       left -= messages.length;

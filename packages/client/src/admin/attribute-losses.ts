@@ -57,7 +57,7 @@ async function countOlderRecords(
   const nowMs = Math.max(Date.now(), Number(newest?.finished?.finishedAtMs ?? 0));
   const pages = { ...request, sinceMs: 0n, limit: RELAXED_LIMITS.peekMessages.max };
   let count = 0;
-  for (let cursor = ""; count <= COUNTED_RECORDS_MAX; ) {
+  for (let cursor = ""; count <= COUNTED_RECORDS_MAX;) {
     const { messages, follow } = await reader.peekMessages({ ...pages, cursor });
     const older = messages.filter(
       ({ finished }) => ageMs === 0 || nowMs - Number(finished?.finishedAtMs) >= ageMs,

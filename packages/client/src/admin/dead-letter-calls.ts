@@ -145,7 +145,7 @@ export class DeadLetterCalls {
     if (selection === undefined) throw noStoreError(target);
     let deleted = 0;
     const parts = [];
-    for (let after: bigint | undefined = 0n; after !== undefined; ) {
+    for (let after: bigint | undefined = 0n; after !== undefined;) {
       const page = await this.#deletePage(selection, after, options);
       deleted += page.deleted;
       parts.push(...page.left);

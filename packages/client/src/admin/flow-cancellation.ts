@@ -13,7 +13,7 @@ export async function cancelWholeFlow(
   request: (target: FlowTarget) => Promise<RpcResponse<"cancelFlow">>,
 ): Promise<CancelledFlow> {
   let descendants = 0;
-  for (let target = first; ; ) {
+  for (let target = first; ;) {
     const response = await request(target);
     descendants += response.descendants;
     if (response.outcome !== "unfinished") return { outcome: response.outcome, descendants };

@@ -9,7 +9,7 @@ const HISTORY = { historyMs: 3_600_000 };
 
 async function outcomesIn(client: ClusterClient, queue: string): Promise<string[]> {
   const outcomes: string[] = [];
-  for (let after: number | undefined = 0; after !== undefined; ) {
+  for (let after: number | undefined = 0; after !== undefined;) {
     const page: PeekedPage = await client.peekMessages(queue, {
       state: "finished",
       limit: 2,

@@ -22,9 +22,7 @@ export type FilterCondition<Value = Scalar> =
 type Scalar = string | number | boolean | null;
 type Comparable<Value> = Extract<Value, string | number>;
 type TextPattern =
-  | { readonly prefix: string }
-  | { readonly suffix: string }
-  | { readonly wildcard: string };
+  { readonly prefix: string } | { readonly suffix: string } | { readonly wildcard: string };
 type TextOperator =
   | TextPattern
   | { readonly "anything-but": TextPattern }

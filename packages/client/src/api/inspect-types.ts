@@ -5,14 +5,7 @@ import type { JobHolder } from "./worker-list-types.ts";
 
 /** Selects the messages that {@link ClusterClient.peekMessages} returns. See {@link PeekOptions.state}. */
 export type PeekState =
-  | "next"
-  | "available"
-  | "ready"
-  | "delayed"
-  | "in_flight"
-  | "all"
-  | "dead"
-  | "finished";
+  "next" | "available" | "ready" | "delayed" | "in_flight" | "all" | "dead" | "finished";
 
 /** Options of {@link ClusterClient.peekMessages}. */
 export interface PeekOptions extends CallOptions {
@@ -174,14 +167,7 @@ export interface Explanation {
 
 /** The sort keys of {@link ClusterClient.listQueueStats}. */
 export type QueueStatsSort =
-  | "name"
-  | "available"
-  | "in_flight"
-  | "delayed"
-  | "oldest"
-  | "sent"
-  | "received"
-  | "deleted";
+  "name" | "available" | "in_flight" | "delayed" | "oldest" | "sent" | "received" | "deleted";
 
 /** Options of {@link ClusterClient.listQueueStats}. */
 export interface ListQueueStatsOptions extends CallOptions {

@@ -2,9 +2,7 @@
 
 /** The value of a message attribute: a string, bytes, or a value with an explicit Amazon SQS data type. */
 export type AttributeValue =
-  | string
-  | Uint8Array
-  | { readonly type: string; readonly value: string | Uint8Array };
+  string | Uint8Array | { readonly type: string; readonly value: string | Uint8Array };
 
 /** The properties of a new message other than its body. */
 export interface MessageOptions extends JobOptions, FanInOptions {

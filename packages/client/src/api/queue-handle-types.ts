@@ -196,13 +196,7 @@ export interface ResultOptions extends CallOptions {
  * search gave up, so the message may still exist.
  */
 export type JobStatus =
-  | "waiting"
-  | "running"
-  | "done"
-  | "dead"
-  | "cancelled"
-  | "expired"
-  | "unknown";
+  "waiting" | "running" | "done" | "dead" | "cancelled" | "expired" | "unknown";
 
 /** The status and the result of a message. */
 export interface JobResult<Result = unknown> {

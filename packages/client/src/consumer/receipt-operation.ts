@@ -12,12 +12,7 @@ export type ReceiptRef = string | PackedMessage;
  * refuses holds does not fail other releases. So does `postpone`, a release that does not count as an attempt.
  */
 export type ReceiptAction =
-  | "tombstone"
-  | "extend"
-  | "release"
-  | "releaseUnprocessed"
-  | "hold"
-  | "postpone";
+  "tombstone" | "extend" | "release" | "releaseUnprocessed" | "hold" | "postpone";
 
 /** A delivery and the arguments of the operation on it. */
 export interface ReceiptOperation {

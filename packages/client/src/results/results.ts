@@ -80,7 +80,7 @@ export class Results {
     rejectUnknownOptions("the target", target, { slot: isId });
     checkValues({ slot: target.slot }, { slot: isId });
     // The wait follows an id, and passes on to the slot's next message only if that id may have been replaced.
-    for (let previousId = ""; ; ) {
+    for (let previousId = ""; ;) {
       const response = await this.#batcher.lookUpSlot(target.slot, { deadlineMs, signal });
       const result = await awaitEnd(resultOf(response.messageId ?? "", response));
       const mayBeReplaced = result.status === "cancelled" || result.status === "unknown";

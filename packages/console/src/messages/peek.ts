@@ -17,13 +17,7 @@ import { type RepeatHandle, repeat } from "../api/repeat.ts";
 
 /** The message states that can be listed. */
 export type PeekState =
-  | "next"
-  | "in_flight"
-  | "delayed"
-  | "all"
-  | "ready"
-  | "dead_letters"
-  | "finished";
+  "next" | "in_flight" | "delayed" | "all" | "ready" | "dead_letters" | "finished";
 
 /** Names a set of dead letters in one of the explicit forms of `DescribeDeadLetters`. */
 export interface LetterQuery {

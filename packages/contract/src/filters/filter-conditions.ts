@@ -81,7 +81,7 @@ function firstWhere<T>(sorted: readonly T[], passes: (element: T) => boolean): T
 
 function firstIndexWhere<T>(sorted: readonly T[], passes: (element: T) => boolean): number {
   let low = 0;
-  for (let high = sorted.length; low < high; ) {
+  for (let high = sorted.length; low < high;) {
     const middle = (low + high) >>> 1;
     const element = sorted[middle];
     if (element !== undefined && passes(element)) high = middle;

@@ -49,7 +49,7 @@ export function movesIn(queue: QueueState, lane: OutboxLane): Located[] {
 export function positionIn(lane: OutboxLane, { page, position }: Located): number {
   const number = page.token(position);
   let low = 0;
-  for (let high = lane.length - 1; low < high; ) {
+  for (let high = lane.length - 1; low < high;) {
     const middle = (low + high) >>> 1;
     const other = locateInLane(page.queue, lane.at(middle));
     if (other.page.token(other.position) < number) low = middle + 1;

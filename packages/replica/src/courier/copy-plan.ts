@@ -112,7 +112,7 @@ class Selection {
   count = 0;
 
   takeInTurns(readers: readonly LaneReader[], copiesMax: number, bytesMax: number): void {
-    for (let left = readers; left.length > 0; )
+    for (let left = readers; left.length > 0;)
       left = left.filter((reader) => this.#take(reader, copiesMax, bytesMax));
   }
 

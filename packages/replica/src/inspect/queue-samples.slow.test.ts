@@ -28,7 +28,7 @@ class Sampled {
 
   /** Ticks once a second. */
   run(intervals: number): this {
-    for (const endMs = this.nowMs + intervals * SAMPLE_INTERVAL_MS; this.nowMs < endMs; ) {
+    for (const endMs = this.nowMs + intervals * SAMPLE_INTERVAL_MS; this.nowMs < endMs;) {
       this.nowMs += 1_000;
       this.samples.tick(monotonic(this.nowMs));
     }

@@ -29,7 +29,7 @@ export const PLACE_STATES: Codec<Uint8Array> = {
   },
   read: (reader) => {
     const states = new Uint8Array(reader.u16());
-    for (let at = 0; at < states.length; ) {
+    for (let at = 0; at < states.length;) {
       const bytes = reader.blob();
       const last = bytes.at(-1);
       const end = at + bytes.length + reader.u16();

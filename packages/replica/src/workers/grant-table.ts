@@ -139,7 +139,7 @@ export class GrantTable {
 
   #positionAfter(token: number): number {
     let low = 0;
-    for (let high = this.#grants.length; low < high; ) {
+    for (let high = this.#grants.length; low < high;) {
       const middle = (low + high) >>> 1;
       if ((this.#grants[middle]?.firstToken ?? 0) <= token) low = middle + 1;
       else high = middle;

@@ -17,13 +17,7 @@ import type { ClusterWorkers, QueueWorkers } from "./worker-api.ts";
 
 /** Selects the messages that a peek returns. */
 export type PeekedState =
-  | "next"
-  | "ready"
-  | "delayed"
-  | "in_flight"
-  | "all"
-  | "dead_letters"
-  | "finished";
+  "next" | "ready" | "delayed" | "in_flight" | "all" | "dead_letters" | "finished";
 
 /** The parameters of a peek. */
 export interface PeekQuery {

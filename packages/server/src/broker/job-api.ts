@@ -100,13 +100,7 @@ export type CompletionResult = Completed | FailedCompletion;
 
 /** The status of a message. `GetResultResponse` in jobs.proto describes the values. */
 export type JobStatus =
-  | "waiting"
-  | "running"
-  | "done"
-  | "dead"
-  | "cancelled"
-  | "expired"
-  | "unknown";
+  "waiting" | "running" | "done" | "dead" | "cancelled" | "expired" | "unknown";
 
 /** The status of a message, and its result once it is done. */
 export interface JobResult {

@@ -30,8 +30,7 @@ export interface PeerConfig {
 
 /** A parsed value, or a description of the expected value ("must be …"). */
 export type Parsed<T> =
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly problem: string };
+  { readonly ok: true; readonly value: T } | { readonly ok: false; readonly problem: string };
 
 function valid<T>(value: T): Parsed<T> {
   return { ok: true, value };

@@ -142,7 +142,7 @@ function orderByDeadLetterQueue(
   const ordered = new Set<DeclaredQueue>();
   for (const first of queues) {
     const chain = new Set<DeclaredQueue>();
-    for (let queue: DeclaredQueue | undefined = first; queue && !ordered.has(queue); ) {
+    for (let queue: DeclaredQueue | undefined = first; queue && !ordered.has(queue);) {
       chain.add(queue);
       const problem = describeDeadLetterProblem(queue, byName, chain);
       if (problem !== undefined) report(["queues", queue.name, "deadLetter", "queue"], problem);

@@ -44,7 +44,7 @@ export function pathOf(chain: CertificateChain, nowMs: number): readonly X509Cer
     (a, b) => Number(isCurrent(b, nowMs)) - Number(isCurrent(a, nowMs)),
   );
   const path = [leaf];
-  for (let last = leaf; !isTrusted(last, trusted); ) {
+  for (let last = leaf; !isTrusted(last, trusted);) {
     const issuer = candidates.find((each) => !path.includes(each) && isIssuedBy(last, each));
     if (issuer === undefined) break;
     path.push(issuer);

@@ -78,13 +78,7 @@ export type BodyRejection =
 
 /** Requests wait only behind others of their kind. The first three kinds are new work, which a node may refuse. */
 export type RequestKind =
-  | "send"
-  | "result"
-  | "other"
-  | "receive"
-  | "lease"
-  | "completion"
-  | "operator";
+  "send" | "result" | "other" | "receive" | "lease" | "completion" | "operator";
 
 /** Handles requests. If it throws, the listener logs the error and responds with 500. */
 export interface PlainHandler {

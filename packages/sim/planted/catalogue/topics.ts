@@ -349,7 +349,7 @@ export const TOPIC_BUGS: readonly PlantedBug[] = [
       },
       {
         file: STORE_COPIES,
-        find: "for (const row = new CopyRow(table); row.next(); ) {",
+        find: "for (const row = new CopyRow(table); row.next();) {",
         replace:
           "const seen = new Set(); for (const row = new CopyRow(table); row.next(); ) { const { offset, length } = table.messages[row.index]; const id = row.target + readBodyRecord(data.subarray(offset, offset + length)).deduplicationId; if (seen.size === seen.add(id).size) { results[row.position] = DELIVERY.stored; continue; }",
       },

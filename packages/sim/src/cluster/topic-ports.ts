@@ -33,7 +33,7 @@ export const TOPIC_PORTS: Pick<EnginePorts, "acceptsCopies" | "filterMessage" | 
   acceptsCopies: ({ queueId, isTrusted }, metadata) =>
     permitsCopies(metadata.extraAttribute(queueId, POLICY_ATTRIBUTE), isTrusted),
   runInSlices: (steps, done) => {
-    for (let isDone = false; !isDone; ) isDone = steps.next().done === true;
+    for (let isDone = false; !isDone;) isDone = steps.next().done === true;
     done(false);
   },
 };

@@ -48,7 +48,7 @@ export class SimulatedFile {
   read(position: number, length: number): Uint8Array {
     const end = Math.min(position + length, this.#bytes);
     const result = new Uint8Array(Math.max(0, end - position));
-    for (let at = position; at < end; ) {
+    for (let at = position; at < end;) {
       const page = Math.floor(at / PAGE_BYTES);
       const upTo = Math.min(end, (page + 1) * PAGE_BYTES);
       const bytes = this.#current.get(page);
@@ -64,7 +64,7 @@ export class SimulatedFile {
   write(position: number, bytes: Uint8Array): void {
     const end = position + bytes.length;
     if (bytes.length > 0 && end > this.#bytes) this.#bytes = end;
-    for (let at = position; at < end; ) {
+    for (let at = position; at < end;) {
       const page = Math.floor(at / PAGE_BYTES);
       const start = page * PAGE_BYTES;
       const upTo = Math.min(end, start + PAGE_BYTES);
@@ -161,7 +161,7 @@ export class SimulatedFile {
   writePart(position: number, bytes: Uint8Array, random: Prng): void {
     const survival = drawSurvival(random);
     const cut = random.between(0, bytes.length);
-    for (let at = 0; at < bytes.length; ) {
+    for (let at = 0; at < bytes.length;) {
       const boundary = Math.floor((position + at) / SECTOR_BYTES + 1) * SECTOR_BYTES;
       const upTo = Math.min(bytes.length, boundary - position);
       if (survives(survival, at < cut, random)) this.write(position + at, bytes.subarray(at, upTo));
@@ -201,7 +201,7 @@ export class SimulatedFile {
    */
   overwrite(position: number, bytes: Uint8Array): void {
     const end = Math.min(position + bytes.length, this.#bytes);
-    for (let at = position; at < end; ) {
+    for (let at = position; at < end;) {
       const page = Math.floor(at / PAGE_BYTES);
       const start = page * PAGE_BYTES;
       const upTo = Math.min(end, start + PAGE_BYTES);

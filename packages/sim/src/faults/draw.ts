@@ -60,7 +60,7 @@ export function drawFaults(random: Prng, size: RunSize): Fault[] {
   const gapMs = random.pick(GAPS_MS);
   const faults: Fault[] = [];
   if (on.length === 0) return faults;
-  for (let atMs = 0; faults.length < FAULTS_MAX; ) {
+  for (let atMs = 0; faults.length < FAULTS_MAX;) {
     atMs += random.between(1, gapMs);
     if (atMs >= size.faultyMs) break;
     faults.push(random.pick(on).draw({ ...size, random, atMs }));

@@ -79,7 +79,7 @@ function logTargets(disk: SimulatedDisk): Target[] {
     if (!path.startsWith("wal/") || !path.endsWith(".seg")) continue;
     const segment = Number(path.slice("wal/".length, -".seg".length));
     let number = 0;
-    for (let at = 0; at < bytes; ) {
+    for (let at = 0; at < bytes;) {
       const read = decodeHeader(disk.peek(path, at, HEADER_BYTES), crc32);
       if (read.kind !== "valid" || read.header.segment !== segment) break;
       if (number > 0 && read.header.number !== number + 1) break;

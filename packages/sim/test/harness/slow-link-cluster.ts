@@ -95,7 +95,7 @@ export class SlowLinkCluster {
     isWorking = false;
     const tookMs = world.nowMs - before.ms;
     // Duplicates that are still on their way count too.
-    for (let seen = before.bytes; network.deliveredBytes - seen > IDLE_BYTES_PER_SECOND_MAX; ) {
+    for (let seen = before.bytes; network.deliveredBytes - seen > IDLE_BYTES_PER_SECOND_MAX;) {
       seen = network.deliveredBytes;
       world.runFor(1_000);
       if (world.nowMs > before.ms + TIMEOUT_MS) break;

@@ -153,7 +153,7 @@ export class Application {
     const { failing } = this.jobs;
     const endMs = this.stack.nowMs + DRAIN_LIMIT_MS;
     // One count could miss a job that moves between two queues.
-    for (let matches = 0; matches < 2; ) {
+    for (let matches = 0; matches < 2;) {
       await this.stack.sleep(DRAIN_POLL_MS);
       const stored = await this.#countStored();
       matches = stored === failing ? matches + 1 : 0;

@@ -152,7 +152,7 @@ export class IncidentQueue {
   /** Waits until the queue is empty, and marks the dead letters. Every other job must have finished. */
   async drain(): Promise<void> {
     const { stack, operator, findings } = this.#incident;
-    for (const endMs = stack.nowMs + DRAIN_MS; (await depthOf(operator, this.name)) > 0; ) {
+    for (const endMs = stack.nowMs + DRAIN_MS; (await depthOf(operator, this.name)) > 0;) {
       if (stack.nowMs > endMs) {
         findings.report("drains", `${this.name} is not empty after ${DRAIN_MS} ms`);
         return;

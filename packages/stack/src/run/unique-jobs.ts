@@ -79,7 +79,7 @@ export class UniqueJobs {
   /** Waits until the queue is empty, and checks the history. The faults and the sending must have ended. */
   async drain(): Promise<void> {
     await Promise.all(this.#senders);
-    for (let empty = 0; empty < EMPTY_READINGS; ) {
+    for (let empty = 0; empty < EMPTY_READINGS;) {
       await this.#stack.sleep(LEASE_MS / 4);
       const info = await this.#attempt(this.#worker.describeQueue(QUEUE));
       const depth =

@@ -66,7 +66,7 @@ async function storeLetters(
   const { stack, jobs, freeQueue: queue } = context;
   const letters = tenants.flatMap((groupId) => jobs.create(1, queue, groupId, "die"));
   await context.send(operator, letters);
-  for (const endMs = stack.nowMs + DEATH_WAIT_MS; stack.nowMs < endMs; ) {
+  for (const endMs = stack.nowMs + DEATH_WAIT_MS; stack.nowMs < endMs;) {
     await stack.sleep(POLL_MS);
     const dead = await context.peek(operator, queue, "dead");
     // A letter that has arrived may still be in its source's outbox, where it would count as moving.

@@ -62,7 +62,7 @@ export class Collector {
 
   async #readHistory(): Promise<void> {
     const { names, findings } = this.#context;
-    for (let hasMore = true; hasMore; ) {
+    for (let hasMore = true; hasMore;) {
       const page = await this.#client.peekMessages(names.queue, {
         ...HISTORY,
         cursor: this.#cursor,

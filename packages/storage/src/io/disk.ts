@@ -26,8 +26,7 @@ export interface DiskError {
 
 /** The value of a successful disk request, or its error. */
 export type DiskResult<T> =
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly error: DiskError };
+  { readonly ok: true; readonly value: T } | { readonly ok: false; readonly error: DiskError };
 
 /** Completion callback of a disk request. */
 export type DiskDone<T> = (result: DiskResult<T>) => void;

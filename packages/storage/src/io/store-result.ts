@@ -21,8 +21,7 @@ export interface StoreFailure {
 
 /** The value of a successful store request, or its failure. */
 export type StoreResult<T> =
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly failure: StoreFailure };
+  { readonly ok: true; readonly value: T } | { readonly ok: false; readonly failure: StoreFailure };
 
 /** Completion callback of a store request. */
 export type StoreDone<T> = (result: StoreResult<T>) => void;

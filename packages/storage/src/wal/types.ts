@@ -132,8 +132,7 @@ export interface WalFailure {
 
 /** The value of a successful WAL operation, or its failure. */
 export type WalResult<T> =
-  | { readonly ok: true; readonly value: T }
-  | { readonly ok: false; readonly failure: WalFailure };
+  { readonly ok: true; readonly value: T } | { readonly ok: false; readonly failure: WalFailure };
 
 /** Completion callback of a WAL operation. */
 export type WalDone<T> = (result: WalResult<T>) => void;

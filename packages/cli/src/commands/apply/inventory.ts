@@ -50,7 +50,7 @@ export async function queueNamesOf(
   filter: { readonly manageable?: boolean } = {},
 ): Promise<readonly string[]> {
   const names: string[] = [];
-  for (let after: string | undefined = ""; after !== undefined; ) {
+  for (let after: string | undefined = ""; after !== undefined;) {
     const page = await client.listQueues({ after, signal, ...filter });
     names.push(...page.queues);
     after = page.nextAfter;

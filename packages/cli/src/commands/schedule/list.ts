@@ -116,7 +116,7 @@ async function listEverywhere(
     }
   };
   const lists: (readonly ListedSchedule[])[] = [];
-  for (let after: string | undefined = ""; after !== undefined; ) {
+  for (let after: string | undefined = ""; after !== undefined;) {
     const page = await client.listQueues({ after, limit: CONCURRENT_QUEUES_MAX, signal });
     lists.push(...(await Promise.all(page.queues.map(ofQueue))));
     after = page.nextAfter;

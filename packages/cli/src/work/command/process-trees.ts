@@ -119,7 +119,7 @@ function findMembers(trees: readonly Tree[], table: readonly ProcessEntry[]): Pr
   const byTag = new Map(trees.map((tree) => [tree.tag, tree]));
   const byPid = new Map(trees.flatMap((tree) => [...tree.pids].map((pid) => [pid, tree] as const)));
   // A child can be listed before its parent, so this repeats until it finds no more.
-  for (let known = 0; known < byPid.size; ) {
+  for (let known = 0; known < byPid.size;) {
     known = byPid.size;
     for (const { pid, parent, session, environment } of table) {
       const tree =

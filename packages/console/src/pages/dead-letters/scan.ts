@@ -45,7 +45,7 @@ export async function searchLetters(
   const ids = new Set<string>();
   const end = loaded.at(-1)?.sequence ?? 0n;
   let partlySearched = 0;
-  for (let after = 0n; after < end; ) {
+  for (let after = 0n; after < end;) {
     const request = { ...query, after, limit: PAGE_SIZE, bodyBytes: 0 };
     const page = await inspectApi.peekMessages(request, { signal });
     for (const { messageId } of page.messages) ids.add(messageId);

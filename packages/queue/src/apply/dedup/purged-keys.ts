@@ -54,7 +54,7 @@ function blocksOf(queue: QueueState): Iterable<Block> {
   const blocks = new Map<string, Block>();
   let block: Block | undefined;
   const add = (id: number, first: number, count: number): void => {
-    for (let sent = first, end = first + count; sent < end; ) {
+    for (let sent = first, end = first + count; sent < end;) {
       const number = Math.floor(sent / BLOCK_MESSAGES);
       if (block?.number !== number || block.queueId !== id) {
         const key = `${id} ${number}`;
@@ -92,7 +92,7 @@ function isUnchangedSinceSend({ live, used, lease, origin, jobs }: QueuePage): b
 }
 
 function setBits(bits: Uint8Array, first: number, count: number): void {
-  for (let bit = first, end = first + count; bit < end; ) {
+  for (let bit = first, end = first + count; bit < end;) {
     const length = Math.min(8 - (bit & 7), end - bit);
     bits[bit >> 3] = (bits[bit >> 3] ?? 0) | (((1 << length) - 1) << (bit & 7));
     bit += length;

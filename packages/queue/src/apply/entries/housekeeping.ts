@@ -176,7 +176,7 @@ function enforceSpanRetention(
   const before = core.retentionClock.add(pass.second, -secondsOfRetention(span.retentionMs));
   if (queue.oldestSecond >= before) return queue.oldestSecond;
   let oldest = Number.POSITIVE_INFINITY;
-  for (let index = queue.pages.indexAfter(span.from - 1); index < queue.pages.length; ) {
+  for (let index = queue.pages.indexAfter(span.from - 1); index < queue.pages.length;) {
     const page = must(queue.pages.at(index), "page of a queue");
     if (page.firstSequence >= span.below) break;
     if (page.oldestSecond < before && countInOutbox(core, page) < page.live) {

@@ -21,7 +21,7 @@ export function applyTombstone(core: Core, call: Call): void {
   let allOk = true;
   core.chain.mix(STEP.settle);
   core.chain.number(queue.id);
-  for (let done = 0; done < count; ) {
+  for (let done = 0; done < count;) {
     let sequence = call.u48();
     let token = call.u48();
     const end = done + (hasRanges ? call.u16() : readRange(call, sequence, token, count - done));

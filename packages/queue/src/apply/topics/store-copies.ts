@@ -52,7 +52,7 @@ export function storeCopies(
     options: optionsOf(data, message),
     size: measureCopy(data.subarray(message.offset, message.offset + message.length)),
   }));
-  for (const row = new CopyRow(table); row.next(); ) {
+  for (const row = new CopyRow(table); row.next();) {
     const published = must(measured[row.index], "a message for each copy");
     const queue = core.queues.get(row.target);
     const result = queue === undefined ? DELIVERY.noQueue : decide(core, queue, row, published);

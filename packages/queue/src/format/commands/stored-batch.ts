@@ -80,7 +80,7 @@ export function walkSendBatch(reader: ByteReader, records?: number[]): number {
   const { bytes } = reader;
   const count = reader.u16();
   if (count === 0 || count > COMMAND_OPERATIONS_MAX) reader.fail();
-  for (let left = count; left > 0 && reader.ok; ) {
+  for (let left = count; left > 0 && reader.ok;) {
     const first = reader.position;
     const rows = rowsOfRecord(bytes, first);
     if (rows === 0 || rows > left || !areRowsValid(bytes, first, rows)) reader.fail();

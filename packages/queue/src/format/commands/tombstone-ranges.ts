@@ -35,7 +35,7 @@ export function encodePackedTombstoneRanges(
 export function walkTombstoneRanges(reader: ByteReader): number {
   const count = reader.u16();
   if (count < 1 || count > COMMAND_OPERATIONS_MAX) reader.fail();
-  for (let left = count; left > 0 && reader.ok; ) {
+  for (let left = count; left > 0 && reader.ok;) {
     const highest = Math.max(reader.u48(), reader.u48());
     const length = reader.u16();
     if (length === 0 || length > left || highest + length > ID_END) reader.fail();

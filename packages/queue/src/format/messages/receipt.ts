@@ -23,8 +23,7 @@ export type Mac = (bytes: Uint8Array) => Uint8Array;
 
 /** The result of `decodeReceipt`. */
 export type ReceiptDecode =
-  | { readonly ok: true; readonly receipt: Receipt }
-  | { readonly ok: false };
+  { readonly ok: true; readonly receipt: Receipt } | { readonly ok: false };
 
 const VERSION = 1;
 const MAC_BYTES = 16;
@@ -125,8 +124,7 @@ export function packReceipts(
 
 /** The result of `decodeReceiptRun`: the grant to which valid packed receipts belong. */
 export type ReceiptRunDecode =
-  | { readonly ok: true; readonly grant: Grant }
-  | { readonly ok: false };
+  { readonly ok: true; readonly grant: Grant } | { readonly ok: false };
 
 /** Verifies packed receipts. Fails if the MAC is wrong or any part is invalid. Never throws. */
 export function decodeReceiptRun(

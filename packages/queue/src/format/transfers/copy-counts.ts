@@ -24,7 +24,7 @@ export function countDeliveredCopies(deliver: Uint8Array): ReadonlyMap<number, n
   const delays = copies.messages.map(
     ({ offset }) => storedCopyOptions(deliver, offset)?.delayMs ?? 0,
   );
-  for (const row = new CopyRow(copies); row.next(); )
+  for (const row = new CopyRow(copies); row.next();)
     if (delays[row.index] === 0) increment(counts, row.target);
   return counts;
 }

@@ -19,11 +19,7 @@ export const SUBSCRIPTION_UNIT_VERSION = 16;
 
 /** The name of a limit that a change of a subscription can exceed. */
 export type SubscriptionLimit =
-  | "perTopic"
-  | "recordsPerTopic"
-  | "filtersPerTopic"
-  | "filters"
-  | "bytes";
+  "perTopic" | "recordsPerTopic" | "filtersPerTopic" | "filters" | "bytes";
 
 class SubscriptionUnit extends TrackedUnit {
   readonly key: number;

@@ -50,7 +50,7 @@ export function encodeReceivers(writer: ByteWriter, page: ReceiverPage): void {
 
 /** Reads the column from the rest of a page's unit, while the page is dense. Invalid fields fail the reader. */
 export function decodeReceivers(reader: ByteReader, page: ReceiverPage): void {
-  for (let least = 0; reader.remaining > 0; ) {
+  for (let least = 0; reader.remaining > 0;) {
     const position = reader.u16();
     const receiver = readReceiver(reader);
     const isLive = position >= least && position < page.used && page.state(position) !== 0;

@@ -77,7 +77,7 @@ export class DueQueues {
   /** Returns the position of the block that has an id, or at which that block belongs. */
   #positionOf(id: number): number {
     let low = 0;
-    for (let high = this.#blocks.length; low < high; ) {
+    for (let high = this.#blocks.length; low < high;) {
       const middle = (low + high) >>> 1;
       if ((this.#blocks[middle]?.firstId ?? 0) + BLOCK_IDS <= id) low = middle + 1;
       else high = middle;

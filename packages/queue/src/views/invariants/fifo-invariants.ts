@@ -41,7 +41,7 @@ function checkGroup(
   let previous = NO_REFERENCE;
   let sequence = 0;
   let count = 0;
-  for (let reference = first; reference !== NO_REFERENCE; ) {
+  for (let reference = first; reference !== NO_REFERENCE;) {
     const page = core.pool.pageOf(reference);
     const position = positionOf(reference);
     const state = page.state(position);

@@ -24,7 +24,7 @@ export function* surveyDeadlines(core: Core, steps: readonly ClockStep[]): Deadl
   for (const { delayed, jobs, pages, nextSequence } of core.queues.values()) {
     yield 1;
     if (delayed === 0 && (jobs?.expiries.size ?? 0) === 0) continue;
-    for (let page = pages.at(0); page !== undefined && page.firstSequence < nextSequence; ) {
+    for (let page = pages.at(0); page !== undefined && page.firstSequence < nextSequence;) {
       surveyPage(page, steps, found);
       const lastSequence = page.firstSequence + page.used - 1;
       const isLast = page === pages.last();

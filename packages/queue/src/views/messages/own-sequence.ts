@@ -50,7 +50,7 @@ function blocksInUse({ nextSequence, partition, pages, jobs }: QueueState): numb
   if (jobs !== undefined)
     blocks.push(...jobs.results.keyBlocks(), ...jobs.storedSequences.keyBlocks());
   let block = -1;
-  for (let page = pages.at(0); page !== undefined; ) {
+  for (let page = pages.at(0); page !== undefined;) {
     // A page may continue in the next block.
     block = Math.max(block + 1, blockOf(page.firstSequence));
     blocks.push(block);

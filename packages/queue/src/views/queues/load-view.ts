@@ -90,7 +90,7 @@ export function viewLoads({ queues, queueOrder }: Core, { after, max }: LoadRang
 /** Returns the position of the first of the ascending `ids` that is above `after`. */
 function indexAfter(ids: readonly number[], after: number): number {
   let low = 0;
-  for (let high = ids.length; low < high; ) {
+  for (let high = ids.length; low < high;) {
     const middle = (low + high) >>> 1;
     if ((ids[middle] ?? 0) <= after) low = middle + 1;
     else high = middle;

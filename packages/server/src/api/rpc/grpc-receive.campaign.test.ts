@@ -21,7 +21,7 @@ test.each([
   const message = { body: new Uint8Array(bytes), attributes: [] };
   const half = Array.from({ length: count / 2 }, () => message);
   for (const messages of [half, half]) await t.broker.send(OWNER, "q", messages);
-  for (let left = count; left > 0; ) {
+  for (let left = count; left > 0;) {
     const { messages } = await queues.receive({ queue: "q", bodiesAsData: true, ...request });
     expect(messages.length).toBeGreaterThan(0);
     left -= messages.length;

@@ -139,7 +139,7 @@ export class QueueCalls<Engine extends CallEngine = NodeEngine> {
       // The local lookup nearly always succeeds, which avoids an `await` on every call.
       (isMigrated ? this.directory.findLocal(queue) : undefined) ??
       (await this.directory.findAtLeader(queue, caller.signal));
-    for (let refreshes = 0; ; ) {
+    for (let refreshes = 0; ;) {
       try {
         return await call(location, context);
       } catch (error) {

@@ -54,7 +54,7 @@ class CancelBench extends JobBench {
   /** Cancels a flow as a client does, with each call at the next node. */
   async cancelFlow(first: FlowTarget | string, queue = "roots"): Promise<CancelledFlow> {
     let target = typeof first === "string" ? { messageId: first } : first;
-    for (let descendants = 0; ; ) {
+    for (let descendants = 0; ;) {
       const step = await this.run((broker) => broker.cancelFlow(context(), queue, target));
       descendants += step.descendants;
       if (step.outcome !== "unfinished") return { ...step, descendants };

@@ -168,7 +168,7 @@ class FlowCancellation {
     const batches: Batch[] = [];
     const lookahead = new ParentLookahead(this.#calls, this.#context);
     let unavailable: readonly GroupId[] = [];
-    for (let at = 0; at < this.#parents.length; ) {
+    for (let at = 0; at < this.#parents.length;) {
       const parents = this.#parents.slice(at, at + SCAN_PARENTS_MAX);
       at += parents.length;
       const found = await findHolders(this.#calls, this.#context, {
@@ -257,7 +257,7 @@ class FlowCancellation {
 
   async #cancelRange(queue: GroupHolders, filter: readonly FilterTerm[]): Promise<void> {
     const { group, queueId, name, end } = queue;
-    for (let from = queue.first; from < end && !this.#isOutOfTime; ) {
+    for (let from = queue.first; from < end && !this.#isOutOfTime;) {
       const writer = new ByteWriter();
       const requestId = this.#calls.ids.make(this.#context, "cancel flow", name);
       const action = "cancel-running";

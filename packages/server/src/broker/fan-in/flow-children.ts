@@ -231,7 +231,7 @@ export class FlowChildren implements ChildrenApi {
     for (const { group, queueId } of holdersOf(entry)) {
       const before = selected && (selected.bounds.get(queueId) ?? 0);
       const scope: HolderScope = { kind: "queue", queueId, before, sources };
-      for (let from: HolderCursor | undefined = FIRST_HOLDER; from !== undefined; ) {
+      for (let from: HolderCursor | undefined = FIRST_HOLDER; from !== undefined;) {
         if (places.length >= COUNTED_MESSAGES_MAX) return { places, isPartial: true };
         const query: InspectQuery = { kind: "placeHolders", scope, listed: "all", from };
         const page: InspectResult = await inspect(calls, context, { group }, query);

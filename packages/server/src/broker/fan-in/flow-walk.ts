@@ -126,7 +126,7 @@ export class FlowWalk {
     let next: Path | undefined;
     const isInside = (path: Path): boolean => next === undefined || comparePaths(path, next) < 0;
     let pathNumbers = 0;
-    for (let parents = [this.root]; parents[0] !== undefined; ) {
+    for (let parents = [this.root]; parents[0] !== undefined;) {
       const fitting = Math.ceil(PATH_NUMBERS_MAX / parents[0].prefix.length);
       const level = planLevel(parents, start, Math.min(size, fitting));
       next = level.next ?? next;

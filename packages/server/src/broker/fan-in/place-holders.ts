@@ -137,7 +137,7 @@ async function searchGroup(
   let endings: Endings = [];
   for (let at = 0; at < ranges.length; at += HOLDER_PARENTS_MAX) {
     const scope = { kind: "places", ranges: ranges.slice(at, at + HOLDER_PARENTS_MAX) } as const;
-    for (let from: HolderCursor | undefined = FIRST_HOLDER; from !== undefined; ) {
+    for (let from: HolderCursor | undefined = FIRST_HOLDER; from !== undefined;) {
       if (context.signal.aborted) throw cancelled();
       const query: InspectQuery = { kind: "placeHolders", scope, listed, from };
       const page: InspectResult | undefined = await withDeadline(calls.host, timeoutMs, (signal) =>

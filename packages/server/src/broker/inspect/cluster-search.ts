@@ -86,7 +86,7 @@ export class ClusterSearch implements FindApi {
     });
     const startMs = this.#calls.host.monotonicMs();
     let hasFailed = false;
-    for (let work = 0, started = 0; ; ) {
+    for (let work = 0, started = 0; ;) {
       for (const name of names.splice(0, SEARCH_QUEUES_MAX - scans.length)) {
         scans.push(newScan(name, "description"));
         position.lastQueue = name;
@@ -129,7 +129,7 @@ export class ClusterSearch implements FindApi {
       return named;
     }
     const names: string[] = [];
-    for (let after: string | undefined = last; after !== undefined && names.length <= NAMES_MAX; ) {
+    for (let after: string | undefined = last; after !== undefined && names.length <= NAMES_MAX;) {
       const page = await this.#broker().listQueues(context, {
         prefix: "",
         after,

@@ -114,7 +114,7 @@ async function search(
   let searched = 0;
   for (const { holder, unindexed } of lookups) {
     const { queueId } = holder;
-    for (let after = skipIndexed(unindexed, 0); after !== undefined; ) {
+    for (let after = skipIndexed(unindexed, 0); after !== undefined;) {
       if (searched >= SEARCHED_MAX) throw searchLimitError(queue);
       const page = await inspect(calls, context, holder, { queueId, after, ...PAGE });
       if (page.kind !== "peeked") throw unexpectedResponse(page, queue);

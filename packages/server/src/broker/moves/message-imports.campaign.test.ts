@@ -8,7 +8,7 @@ const SLOT = { job: { slot: "s" } };
 /** Moves the first `limit` messages, and returns their outcomes. */
 async function move(bench: JobBench, from: string, to: string, limit = 10): Promise<string[]> {
   const outcomes: string[] = [];
-  for (let cursor: string | undefined = ""; cursor !== undefined && outcomes.length < limit; ) {
+  for (let cursor: string | undefined = ""; cursor !== undefined && outcomes.length < limit;) {
     const query: { after: string; limit: number } = { after: cursor, limit };
     const page = await bench.run((broker) => broker.exportMessages(context(), from, query));
     const imports = page.messages.map(({ messageId, deduplicationId, order, message: sent }) => ({

@@ -154,7 +154,7 @@ describe("a partitioned queue", () => {
     await bench.create("plain");
     const ids = await bench.sendEach("q", BODIES);
     const peeked: string[] = [];
-    for (let after: number | undefined = 0; after !== undefined; ) {
+    for (let after: number | undefined = 0; after !== undefined;) {
       const query: PeekQuery = { state: "all", after, limit: 5, bodyBytes: 100 };
       const page = await bench.run((broker) => broker.peekMessages(context(), "q", query));
       expect(page.messages.length).toBeLessThanOrEqual(5);
@@ -202,7 +202,7 @@ describe("a partitioned queue", () => {
     );
     const expected = reachable.reduce((sum, { available }) => sum + available, 0);
     expect(expected).toBeGreaterThan(0);
-    for (let count = 0; count < expected; ) {
+    for (let count = 0; count < expected;) {
       const some = await bench.receive("q", { waitMs: 20_000 });
       expect(some).not.toEqual([]);
       count += some.length;

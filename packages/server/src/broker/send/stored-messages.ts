@@ -6,8 +6,7 @@ import type { EngineReply, SentMessage } from "@kqueuey/replica";
 
 /** The reply to a command that has succeeded. `wasResent` is set if this node has sent the command more than once. */
 export type SentReply =
-  | (SentOutcome & { readonly wasResent?: true })
-  | Extract<EngineReply, { kind: "sentEach" }>;
+  (SentOutcome & { readonly wasResent?: true }) | Extract<EngineReply, { kind: "sentEach" }>;
 
 /** The messages that a command has stored. */
 export interface Stored {

@@ -246,7 +246,7 @@ async function readLoads(
   // queues created during this scrape are skipped.
   const newest = machine.queueIds().at(-1) ?? 0;
   const loads: QueueStats[] = [];
-  for (let isMore = true; isMore; ) {
+  for (let isMore = true; isMore;) {
     const some = machine.loads({ after: loads.at(-1)?.id ?? 0, max: QUEUES_PER_BATCH });
     loads.push(...some.filter(({ id }) => id <= newest));
     isMore = some.length === QUEUES_PER_BATCH && (some.at(-1)?.id ?? newest) < newest;

@@ -19,11 +19,7 @@ export type Result = (typeof RESULTS)[number];
 export const RECALL_REASONS = ["target-gone", "lost-body", "forbidden", "full"] as const;
 /** Why a copy has left a lane without being stored, or has not entered it. */
 export type Cause =
-  | (typeof RECALL_REASONS)[number]
-  | "overflow"
-  | "unsuitable"
-  | "discarded"
-  | "topic-removed";
+  (typeof RECALL_REASONS)[number] | "overflow" | "unsuitable" | "discarded" | "topic-removed";
 
 /** A message that a topic has accepted, and that is not a duplicate. */
 export interface Publication extends PublishedMessage {

@@ -99,7 +99,7 @@ export class ShortageWorkload {
       waitFor<CallResult>(this.#context, (done) =>
         this.#context.submit(this.#producer, request, done),
       );
-    for (let limit = RECEIVE_LIMIT; limit > 0; ) {
+    for (let limit = RECEIVE_LIMIT; limit > 0;) {
       const received = call(receiveRequest(queue, { limit, waitMs: 0 }, ids.next()));
       const receipts = receiptsOf(queue, received);
       if (receipts.length > 0) call(settleRequest("tombstone", queue, receipts, ids.next()));

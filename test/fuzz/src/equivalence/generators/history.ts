@@ -53,7 +53,7 @@ function cancelAndFind(queue: string, label: string): Step {
 /** Reads a history in small pages. Ids are left out, because the caller may never have seen the message. */
 export async function readHistory(caller: Caller, queue: string): Promise<object[]> {
   const records: PeekedMessage[] = [];
-  for (let after: number | undefined = 0; after !== undefined; ) {
+  for (let after: number | undefined = 0; after !== undefined;) {
     const options = { state: "finished", limit: 5 } as const;
     const page: PeekedPage = await caller.client.peekMessages(queue, { after, ...options });
     records.push(...page.messages);
