@@ -6,6 +6,7 @@ import assert from "node:assert/strict";
 import { listAt, textAt } from "../../harness/rpc.ts";
 import { DETACHED_SEGMENT, PAGE_RUNS, POSTPONEMENTS } from "./backlogs.ts";
 import { BATCH_KEY, MESSAGE_KEYS, storedBatch } from "./batches.ts";
+import { INHERITED_RETENTION, REDRIVE_PLANS } from "./dead-letters.ts";
 import { CLAIMED_PLACE, CLOSED_PARENT, NESTED_PARENTS, WAITING_PARENT } from "./fan-in.ts";
 import type { Connection, Feature } from "./feature.ts";
 import { CHANGED_JOBS, FOLLOW_UPS, HISTORY, PARTITIONED_JOBS, UNIQUE_JOBS } from "./jobs.ts";
@@ -13,6 +14,7 @@ import { EVERY_RUN, KEPT_COPY, NO_RETENTION } from "./kept.ts";
 import { BATCH_CAP, PURGED_JOB } from "./leases.ts";
 import { IMPORTS, SKIPPED_MOVE } from "./moves.ts";
 import { EARLIER_RECEIPTS } from "./receipts.ts";
+import { COSTS, TENANTS } from "./tenants.ts";
 import {
   COPY_METADATA,
   DELETED_TOPIC,
@@ -79,7 +81,14 @@ export const FEATURES: Features = {
 };
 
 /** Further features for a checkpoint and the log. The recording of `FEATURES` has no room, so `aged` holds them. */
-export const FURTHER_FEATURES: Features = { "claimed-place": CLAIMED_PLACE, closed: CLOSED_PARENT };
+export const FURTHER_FEATURES: Features = {
+  "claimed-place": CLAIMED_PLACE,
+  closed: CLOSED_PARENT,
+  tenants: TENANTS,
+  costs: COSTS,
+  "inherited-retention": INHERITED_RETENTION,
+  "redrive-plans": REDRIVE_PLANS,
+};
 
 /** The features that fill a WAL segment. That causes a checkpoint, so they cannot be recorded in the log. */
 export const BULK_FEATURES: Features = { detached: DETACHED_SEGMENT };
