@@ -215,6 +215,7 @@ test("a moved message keeps its original id and reports its source queue and las
   const fifo = { groupId: "g", deduplicationId: "d", bodyMd5: new Uint8Array(16).fill(1) };
   const { messages } = makeDelivery(granted(fields, [recordOf(fifo), recordOf(fifo)]), {
     ...context,
+    isFifo: true,
     clusterNow: () => undefined,
     nameOf: (queue) => `q${queue}`,
   });
@@ -245,6 +246,12 @@ test("a moved message keeps its original id and reports its source queue and las
     undefined,
     undefined,
   ]);
+});
+
+test("a message with a key has no sequence number in a standard queue", () => {
+  const records = [recordOf({ deduplicationId: "d" }), recordOf()];
+  const [keyed] = makeDelivery(granted({}, records), context).messages;
+  expect([keyed?.deduplicationId, keyed?.sequenceNumber]).toEqual(["d", undefined]);
 });
 
 test("undelivered() undoes the leases once, unless the response was written, answers a retry or is empty", () => {

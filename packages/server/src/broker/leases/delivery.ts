@@ -327,7 +327,8 @@ function originOf(grant: GrantedOutcome, i: number): [QueueId, Sequence] {
 
 /**
  * Returns the FIFO fields of a message. A dead letter uses its message id as deduplication id, as in Amazon SQS.
- * So does a message that a schedule or an acknowledgement has sent without a deduplication id.
+ * So does a message that a schedule or an acknowledgement has sent without a deduplication id. Only a FIFO queue
+ * shows the sequence number, by which consumers recognise its messages.
  */
 function groupingOf(
   record: BodyRecord,
@@ -345,7 +346,7 @@ function groupingOf(
   return {
     groupId,
     deduplicationId: of.isDeadLetter ? of.id : (deduplicationId ?? of.id),
-    sequenceNumber: sequenceNumberOf(of.sequence),
+    sequenceNumber: of.isFifo ? sequenceNumberOf(of.sequence) : undefined,
   };
 }
 
