@@ -25,6 +25,7 @@ describe("invalid input", () => {
       [{ parent: PARENT, children: [], allowFailures: true }, /no option allowFailures/],
       [{ parent: PARENT, children: Array(100_001).fill(CHILD) }, /at most 100000/],
       [withParent({ key: undefined }), /the parent's key/],
+      [{ parent: { queue: "p", id: "i", key: "k" }, children: [CHILD] }, /repair .*option key/],
       [withParent({ children: 5 }), /fanOut sets it/],
       [withParent({ delayMs: 1 }), /cannot have a delay/],
       [withParent({ slot: "s" }), /cannot have a slot/],

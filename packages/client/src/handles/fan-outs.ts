@@ -206,7 +206,9 @@ function checkFanOut(fanOut: unknown): {
 
 /** Returns the id of the parent if the call is a repair. Throws if the parent has neither a key nor only an id. */
 function repairedIdOf(parent: Addressed): string | undefined {
-  if (typeof parent.key === "string") return undefined;
+  // A received message that is sent on as a parent also has an id, but only a repair has no content.
+  const mayBeRepair = "id" in parent && parent.body === undefined && parent.data === undefined;
+  if (typeof parent.key === "string" && !mayBeRepair) return undefined;
   if (!("id" in parent) || typeof parent.id !== "string")
     throw invalidValue(
       "the parent's key",
