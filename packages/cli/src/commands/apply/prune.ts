@@ -12,6 +12,7 @@ import { type Declarations, declarationsError } from "@kqueuey/server";
 import { readQueueStats } from "../../cluster/queue-stats.ts";
 import { ignoreMissingTopic } from "../../cluster/topic-lists.ts";
 import { formatCount } from "../../render/table.ts";
+import { checkedSchedule } from "../export/exported-file.ts";
 import {
   describeHeld,
   type HeldMessages,
@@ -67,7 +68,12 @@ export async function planDeletions(
   checkDeadLetterQueues(declarations, managed);
   const kept = new Set([...subjectsOf(declarations)].map(subjectOf));
   const declared = new Set(declarations.queues.map(({ name }) => name));
-  for (const [subject, reason] of usedByOthers(inventory, managed, declared)) {
+  const spared = [
+    ...usedByOthers(inventory, managed, declared),
+    ...undeclarableSchedules(managed, declared, kept),
+    ...undeclarableSubscriptions(inventory, managed, declared, kept),
+  ];
+  for (const [subject, reason] of spared) {
     if (!kept.has(subjectOf(subject)))
       warn(`${subjectOf(subject)} is not deleted, because ${reason}`);
     kept.add(subjectOf(subject));
@@ -106,6 +112,41 @@ function* usedByOthers(
     yield* keep(ownerOfManagedQueue(deadLetterQueue) ?? deadLetterQueue, usedBy(queue));
   }
   for (const [name, queue] of targets) if (!own.has(name)) yield* keep(queue, usedBy(name));
+}
+
+/** Yields the schedules of declared queues that `export` leaves out. Their absence from a file is not a choice. */
+function* undeclarableSchedules(
+  { queues }: ManagedInventory,
+  declared: ReadonlySet<string>,
+  kept: ReadonlySet<string>,
+): Iterable<readonly [Subject, reason: string]> {
+  for (const queue of queues.filter(({ name }) => declared.has(name))) {
+    for (const schedule of queue.schedules) {
+      const subject = { queue: queue.name, schedule: schedule.name };
+      if (kept.has(subjectOf(subject))) continue;
+      const problem = checkedSchedule(queue, schedule);
+      if (typeof problem !== "string") continue;
+      const advice = `to stop it, run kqueuey schedule delete ${queue.name} ${schedule.name}`;
+      yield [subject, `a file cannot declare it (${problem}); ${advice}`];
+    }
+  }
+}
+
+/** Yields the subscriptions of declared queues to declared topics that `export` leaves out. */
+function* undeclarableSubscriptions(
+  all: Inventory,
+  { subscriptions }: ManagedInventory,
+  declared: ReadonlySet<string>,
+  kept: ReadonlySet<string>,
+): Iterable<readonly [Subject, reason: string]> {
+  const visible = new Set(all.queues.map(({ name }) => name));
+  for (const { topic, queue, deadLetterQueue: store } of subscriptions) {
+    if (store === undefined || !declared.has(queue) || !kept.has(subjectOf({ topic }))) continue;
+    if (visible.has(store) && ownerOfManagedQueue(store) === undefined) continue;
+    const problem = `its dead-letter queue ${store} is missing, hidden or managed`;
+    const advice = `to end it, run kqueuey topic unsubscribe ${topic} ${queue}`;
+    yield [{ topic, subscription: queue }, `a file cannot declare it (${problem}); ${advice}`];
+  }
 }
 
 /** Maps each queue to the dead-letter queue that the user has chosen for it, if that is another queue. */

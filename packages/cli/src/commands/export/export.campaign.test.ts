@@ -112,3 +112,27 @@ test("export names what the file cannot express, and applying the rest changes n
   for (file of [out, json])
     expect((await run("apply", "q.yaml")).out).toBe("0 created, 0 updated, 5 unchanged\n");
 });
+
+test("applying an export with --prune keeps the schedules and subscriptions that it left out", async () => {
+  let file = "";
+  const { run, client } = setUp({ readFile: () => Buffer.from(file) });
+  const own = await client("q");
+  await own.queue("q").putSchedule("binary", { everyMs: 60_000, message: Uint8Array.of(0xff) });
+  await own.createTopic("t");
+  await own.topic("t").subscribe("q", { deadLetterQueue: "q.dead" });
+  const exported = await run("export");
+  file = exported.out;
+  await own.queue("q").putSchedule("text", { everyMs: 60_000, message: "x" });
+
+  const { out, err } = await run("apply", "q.yaml", "--prune", "--yes");
+  expect(out.match(/^deleted .*/gm)).toEqual(["deleted schedule text of queue q"]);
+  expect(err.trimEnd().split("\n")).toEqual([
+    "warning: schedule binary of queue q is not deleted, because a file cannot declare it (its body is not text); to stop it, run kqueuey schedule delete q binary",
+    "warning: subscription of queue q to topic t is not deleted, because a file cannot declare it (its dead-letter queue q.dead is missing, hidden or managed); to end it, run kqueuey topic unsubscribe t q",
+  ]);
+  expect(await run("export")).toEqual(exported);
+
+  file = "queues: {}";
+  expect(await run("apply", "q.yaml", "--prune", "--yes")).toMatchObject({ code: 0, err: "" });
+  expect((await run("export")).out).toBe("queues: {}\n");
+});

@@ -134,8 +134,14 @@ function exportSchedule(
   return settings;
 }
 
-/** A stored schedule may no longer be valid as a new one, for example after its queue's size limit was lowered. */
-function checkedSchedule({ name, attributes }: StoredQueue, schedule: Schedule): Mapping | string {
+/**
+ * Returns the keys of a schedule, or the reason why a file cannot declare it. A stored schedule may no longer be valid
+ * as a new one, for example after its queue's size limit was lowered.
+ */
+export function checkedSchedule(
+  { name, attributes }: StoredQueue,
+  schedule: Schedule,
+): Mapping | string {
   const settings = scheduleSettings(schedule);
   if (typeof settings === "string") return settings;
   const queue = {
