@@ -128,6 +128,28 @@ test("both forms for limits keep a rate's unit and the concurrent changes of gro
   expect([...(await overrides()).keys()]).toEqual(["other"]);
 });
 
+test("the settings form says that it has saved the groups' limits if the rest fails, and can undo them", async () => {
+  const { client, open } = await setUp();
+  await client.setGroupLimit("q", "acme", { inFlight: 1 });
+  const attributes = async () => (await client.describeQueue("q")).attributes;
+  const page = await open("queues/q/settings");
+  await press(page, "Retries and limits");
+  const list = page.getByLabel("Groups with their own limit");
+  await list.fill("acme rate=100/s");
+  await page.getByRole("group", { name: "Queue limit" }).getByLabel("In flight").fill("50");
+  await page.route("**/SetQueueAttributes", (route) => route.abort(), { times: 1 });
+  await press(page, "Save");
+  await page.getByRole("dialog").getByText("The outcome is unknown").waitFor();
+  await page.getByText("The groups' own limits in q were saved").first().waitFor();
+  expect((await attributes()).groupOverrides).toMatchObject({ acme: { rate: { count: 100 } } });
+
+  await list.fill("acme in-flight=1");
+  await save(page);
+  const { limit, groupOverrides } = await attributes();
+  expect(limit).toEqual({ inFlight: 50 });
+  expect(groupOverrides).toEqual({ acme: { inFlight: 1 } });
+});
+
 test("cancelling a group needs its name, covers several calls, and reports what it left", async () => {
   const { client, queue, open } = await setUp();
   for (const length of [1_000, 500])

@@ -10,7 +10,7 @@ import type { ReactNode } from "react";
 import { Duration, Field, FieldGroup } from "../components/form.tsx";
 import { whyUnavailable } from "./availability.ts";
 import { editedJobsOf } from "./job-attributes.ts";
-import { overridesText, RATE_HINT, textsOf } from "./limit-text.ts";
+import { overridesText, RATE_HINT, type ReportedLimit, textsOf } from "./limit-text.ts";
 import { ScalarField } from "./scalar-attribute.tsx";
 
 /** Renders the fields with the queue's current attributes. An empty field turns its feature off. */
@@ -19,7 +19,7 @@ export function JobAttributeFields({
   overrides = description.attributes?.jobs?.groupOverrides?.groups ?? {},
 }: {
   readonly description: DescribeQueueResponse;
-  readonly overrides?: Readonly<Record<string, Limit>>;
+  readonly overrides?: Readonly<Record<string, ReportedLimit>>;
 }): ReactNode {
   const jobs = editedJobsOf(description.attributes);
   const deadLetter = description.attributes?.deadLetter;
@@ -80,7 +80,7 @@ function RetryFields({ retry }: { readonly retry: JobAttributes["retry"] }): Rea
 
 interface LimitsFieldsProps {
   readonly jobs: JobAttributes | undefined;
-  readonly overrides: Readonly<Record<string, Limit>>;
+  readonly overrides: Readonly<Record<string, ReportedLimit>>;
   readonly whyNoQueueLimit: string | undefined;
 }
 

@@ -67,14 +67,11 @@ export function overrideChangesOf(edit: OverridesEdit): ReadonlyMap<string, Limi
   return changes;
 }
 
-/** Saves an edited list of limits. Returns the text of a conflict if it has saved nothing for that reason. */
-export async function saveOverrides(
-  queue: string,
-  edit: OverridesEdit,
-): Promise<string | undefined> {
+/** Saves an edited list of limits. Returns whether any had changed, or the text of a conflict that has saved nothing. */
+export async function saveOverrides(queue: string, edit: OverridesEdit): Promise<boolean | string> {
   const changes = overrideChangesOf(edit);
   if (typeof changes === "string") return changes;
-  if (changes.size === 0) return undefined;
+  if (changes.size === 0) return false;
   try {
     await jobApi.setGroupLimits({ queue, groups: Object.fromEntries(changes) });
   } catch (error) {
@@ -89,7 +86,7 @@ export async function saveOverrides(
       attributes: { jobs: { groupOverrides: { groups } } },
     });
   }
-  return undefined;
+  return true;
 }
 
 function isSameLimit(one: ReportedLimit | undefined, other: ReportedLimit | undefined): boolean {

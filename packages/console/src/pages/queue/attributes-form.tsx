@@ -31,17 +31,18 @@ interface AttributesFormProps extends Omit<AttributesDialogProps, "isOpen"> {
     form: FormData,
     now: QueueAttributes | undefined,
   ) => AttributeChanges | string;
-  /** Writes what is not among those changes, before they are written. A returned error message stops the saving. */
-  readonly saveFirst?: (
+  /** Saves a form that needs other calls besides `writeChanges`. A returned error message keeps the form open. */
+  readonly saveInSteps?: (
     form: FormData,
     now: QueueAttributes | undefined,
+    writeChanges: () => Promise<undefined>,
   ) => Promise<string | undefined>;
   readonly children: (description: DescribeQueueResponse) => ReactNode;
 }
 
 /** Writes the attributes that the user has changed. */
 export function AttributesForm(props: AttributesFormProps): ReactNode {
-  const { description, changesIn, saveFirst, onChange, onClose, children } = props;
+  const { description, changesIn, saveInSteps, onChange, onClose, children } = props;
   const { queue } = description;
   const toasts = Toast.useToastManager();
   const losses = useLossConfirmation();
@@ -58,10 +59,12 @@ export function AttributesForm(props: AttributesFormProps): ReactNode {
   ): Promise<string | undefined> => {
     const changes = changesIn(form, current.attributes);
     if (typeof changes === "string") return changes;
-    const error = await saveFirst?.(form, current.attributes);
+    const writeChanges = async (): Promise<undefined> => {
+      if (changes.removeDeadLetter || Object.keys(changes.attributes ?? {}).length > 0)
+        await queueApi.setQueueAttributes({ queue, ...changes });
+    };
+    const error = await (saveInSteps?.(form, current.attributes, writeChanges) ?? writeChanges());
     if (error !== undefined) return error;
-    if (changes.removeDeadLetter || Object.keys(changes.attributes ?? {}).length > 0)
-      await queueApi.setQueueAttributes({ queue, ...changes });
     toasts.add({ title: `Settings of ${queue} saved` });
     onChange();
     return undefined;
