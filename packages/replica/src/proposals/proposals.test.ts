@@ -72,11 +72,14 @@ test("an entry is full at 256 KiB or 1,024 operations and rejects commands beyon
   expect(proposals.close(STAMP).pending).toEqual([undefined]);
 });
 
-test("an entry takes at most 128 deletions of queues", () => {
+test.each([
+  ["deletions of queues", KIND.deleteQueue],
+  ["changes of message groups", KIND.changeGroups],
+])("an entry takes at most 128 %s", (_, kind) => {
   const proposals = new Proposals();
-  const deletion = COMMAND.with(0, KIND.deleteQueue);
+  const command = COMMAND.with(0, kind);
   let count = 0;
-  while (proposals.add(deletion, 1, undefined)) count += 1;
+  while (proposals.add(command, 1, undefined)) count += 1;
   expect(count).toBe(128);
 });
 

@@ -1,10 +1,14 @@
 /** Weighs the commands that take longer than their number of message operations suggests. */
 import { COMMAND } from "../commands/command.ts";
 
-/** These commands allocate or free the state of a queue, or shift a sorted list of all queues. */
+/**
+ * These commands allocate or free the state of a queue, shift a sorted list of all queues, or rebuild a queue's lists
+ * of paused and limited message groups.
+ */
 const QUEUE_COMMANDS: ReadonlySet<number> = new Set<number>([
   COMMAND.reserveQueue,
   COMMAND.createQueue,
+  COMMAND.changeGroups,
   COMMAND.syncQueue,
   COMMAND.confirmSync,
   COMMAND.markDeleting,
