@@ -139,10 +139,7 @@ function cancelGroupAndAudit(broker: JobApi, authorizer: Authorizer): JobApi["ca
   return (context, queue, query) => {
     const done = broker.cancelMessages(context, queue, query, {
       allows: (store) => authorizer.authorize(context, what, store) === undefined,
-      check: (store) => {
-        const rejection = authorizeAgain(authorizer, context, what, store);
-        if (rejection !== undefined) throw rejection;
-      },
+      check: checkUnnamedQueue(authorizer, context, what, `dead letters of ${queue}`),
     });
     const record = (error?: unknown): void =>
       auditChange(authorizer, { context, what, on: queue }, query, error);
@@ -151,21 +148,34 @@ function cancelGroupAndAudit(broker: JobApi, authorizer: Authorizer): JobApi["ca
   };
 }
 
-/** The caller has not named the queues of the descendants, so a refusal names only a queue that it may see. */
 function cancelFlowAndAudit(broker: JobApi, authorizer: Authorizer): JobApi["cancelFlow"] {
   const what = "cancelFlow";
   return (context, queue, target) => {
-    const done = broker.cancelFlow(context, queue, target, (holder) => {
-      const rejection = authorizeAgain(authorizer, context, what, holder);
-      if (rejection === undefined) return;
-      if (authorizer.visibilityFilter(context)?.(holder) !== false) throw rejection;
-      const text = `The access key ${context.principal} lacks the right receive on a queue that stores a part of this flow.`;
-      throw new KQueueyError(rejection.code, text, { details: { right: "receive" } });
-    });
+    const check = checkUnnamedQueue(authorizer, context, what, "a part of this flow");
+    const done = broker.cancelFlow(context, queue, target, check);
     const record = (error?: unknown): void =>
       auditChange(authorizer, { context, what, on: queue }, target, error);
     done.then(() => record(), record);
     return done;
+  };
+}
+
+/**
+ * Returns the check for the further queues that a cancellation reaches. The caller has not named them, so a refusal
+ * names only a queue that it may see, and describes any other by its `contents`.
+ */
+function checkUnnamedQueue(
+  authorizer: Authorizer,
+  context: CallContext,
+  what: "cancelMessages" | "cancelFlow",
+  contents: string,
+): (queue: string) => void {
+  return (queue) => {
+    const rejection = authorizeAgain(authorizer, context, what, queue);
+    if (rejection === undefined) return;
+    if (authorizer.visibilityFilter(context)?.(queue) !== false) throw rejection;
+    const text = `The access key ${context.principal} lacks the right receive on a queue that stores ${contents}.`;
+    throw new KQueueyError(rejection.code, text, { details: { right: "receive" } });
   };
 }
 

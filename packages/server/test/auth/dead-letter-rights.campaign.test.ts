@@ -187,11 +187,13 @@ test("a subscription's store needs a right only if it has letters of the queue",
   expect(await call("CancelMessages", { ...request, queue: "own", cursor })).toMatchObject({
     cursor: "",
   });
-  expect(await call("CancelMessages", { ...request, queue: "own-late" })).toMatchObject(DENIED);
+  const refusal = await call("CancelMessages", { ...request, queue: "own-late" });
+  expect(refusal).toMatchObject(DENIED);
+  expect(JSON.stringify(refusal)).not.toContain("foreign");
   expect((await bench.describe("foreign")).available).toBe(1);
 });
 
-test("an earlier store with letters of the queue needs a right, and a cursor does not reveal it", async () => {
+test("an earlier store with letters of the queue needs a right, and no refusal reveals it", async () => {
   const { bench, withRights } = await open();
   await bench.send("own", [message("dead", { groupId: "acme" })]);
   await bench.failAll("own");
@@ -200,11 +202,14 @@ test("an earlier store with letters of the queue needs a right, and a cursor doe
   await bench.send("own", [message("live", { groupId: "acme" })]);
   const request = { queue: "own", groupId: "acme", deadLetters: true };
   const withoutStore = await withRights("receive:own", "receive:next");
-  expect(await withoutStore("CancelMessages", request)).toMatchObject(DENIED);
+  const first = await withoutStore("CancelMessages", request);
+  expect(first).toMatchObject(DENIED);
+  const watcher = await withRights("receive:own", "receive:next", "watch:own-failed");
+  expect(JSON.stringify(await watcher("CancelMessages", request))).toContain("own-failed");
   const call = await withRights("receive:own*", "receive:next");
   const { cursor = "" } = await call("CancelMessages", request);
   const refusal = await withoutStore("CancelMessages", { ...request, cursor });
   expect(refusal).toMatchObject(DENIED);
-  expect(JSON.stringify(refusal)).not.toContain("own-failed");
+  expect(JSON.stringify([first, refusal])).not.toContain("own-failed");
   expect(await bench.stored("own")).toEqual(["live"]);
 });
