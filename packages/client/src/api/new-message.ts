@@ -123,7 +123,7 @@ export interface FanInOptions {
   readonly inheritsParent?: boolean | undefined;
   /**
    * With `children` and `key`: the running job, or its receipt handle, whose own parent must also wait for this parent.
-   * The key is then private to that outer parent. In the handler of a child, it defaults to the handler's job, and
+   * The key is then private to that job's place. In the handler of a child, it defaults to the handler's job, and
    * `false` sends an independent parent. Batch handlers and receive loops must name the job themselves.
    */
   readonly joins?: { readonly receiptHandle: string } | string | false | undefined;

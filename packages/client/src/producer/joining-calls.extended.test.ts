@@ -133,6 +133,13 @@ test("two collections with the same key of a document each get their own", async
   expect(flow.seen).toMatchObject({ chunks: 6, documents: 2 });
 });
 
+test("two jobs of one collection with the same key of a document each get their own", async () => {
+  const flow = await startFlow();
+  await flow.collect({ jobs: 2 });
+  flow.work(() => flow.fanOut());
+  expect(await runsAfterChunks(flow)).toEqual([{ total: 4, chunks: 6, documents: 2 }]);
+});
+
 test("send and sendBatch join with any client of the cluster, even if a schema outlasts the handler", async () => {
   const flow = await startFlow();
   const chunks = flow.kq.client().queue("chunks", { schema: POSITIVE });

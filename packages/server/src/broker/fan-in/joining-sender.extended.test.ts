@@ -186,6 +186,15 @@ test("a job in a FIFO queue and an heir join like any other child", async () => 
   expect(await bench.total()).toBe(3);
 });
 
+test.each(["d", "k".repeat(128)])("a joined parent can use its own key again", async (key) => {
+  const bench = await JoinBench.open();
+  await bench.join(await bench.startJob(), key);
+  const document = await bench.receiveOne("inner");
+  expect(await bench.join(document, key)).toBe("stored");
+  expect(await bench.join(document, key)).toBe("duplicate");
+  expect(await bench.total()).toBe(3);
+});
+
 test("a key is private to the outer parent, even after that has stopped waiting", async () => {
   const bench = await JoinBench.open();
   const independent = message("document", { deduplicationId: "d", job: { children: 0 } });

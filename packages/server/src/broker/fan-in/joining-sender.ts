@@ -2,6 +2,9 @@
  * Sends the parents that a running job adds to its own, *outer* parent. The job's receipt leads to its place, a claim
  * at the outer parent finds or adds a place for the new parent, and the new parent is stored as that place's holder.
  *
+ * The key of the new parent is private to the job's place. Every retry, redrive and repair of the job has that place,
+ * and so repeats the send. Another job gets its own parent, because its children would otherwise count as duplicates.
+ *
  * Joining needs no right on the outer parent's queue. A caller with the receipt of the job's latest delivery can
  * already keep the outer parent waiting, and the results reveal only the id of that parent.
  */
@@ -15,6 +18,7 @@ import {
   markHashOf,
   messageId,
   type ParentAddress,
+  type Place,
   type Receipt,
 } from "@kqueuey/queue";
 import { METADATA_GROUP } from "@kqueuey/replica";
@@ -132,7 +136,8 @@ export class JoiningSender {
     const outer = job.place;
     if (outer === undefined) return { message };
     const key = must(message.deduplicationId, "the key of a joining parent");
-    const deduplicationId = keyWithin(messageId(secret, outer.queueId, outer.sequence), key);
+    const outerId = messageId(secret, outer.queueId, outer.sequence);
+    const deduplicationId = keyWithin(`${outerId}:${outer.index}`, key);
     const claim = await this.#claim(context, outer, { queue, key });
     if (claim.kind === "closed") return flowCancelled();
     if (claim.kind === "full") return outerParentFull();
@@ -157,12 +162,12 @@ export class JoiningSender {
 
   async #claim(
     context: CallContext,
-    parent: ParentAddress,
+    { index, ...parent }: Place,
     { queue, key }: { readonly queue: string; readonly key: string },
   ): Promise<ClaimResult> {
     const writer = new ByteWriter();
     // The fingerprint is stored, so its input must never change.
-    encodeClaimPlace(writer, { parent, fingerprint: digestOf(`${queue}\0${key}`, 8) });
+    encodeClaimPlace(writer, { parent, fingerprint: digestOf(`${index}\0${queue}\0${key}`, 8) });
     const outcome = await this.#calls.propose(
       context,
       { group: parent.group, queue },
@@ -199,10 +204,10 @@ function isJoining({ job }: NewMessage): boolean {
   return (job?.joins ?? "") !== "";
 }
 
-/** Returns a key that is private to an outer parent. It is shown as a valid key, which an import requires. */
-function keyWithin(outerId: string, key: string): string {
-  const shown = `${outerId}/${key}`;
-  return privateKey(isTextId(shown) ? shown : `${outerId}#${toHex(digestOf(key, 16))}`);
+/** Returns a key that is private to the place `ID:INDEX`. It is shown as a valid key, which an import requires. */
+function keyWithin(place: string, key: string): string {
+  const shown = `${place}/${key}`;
+  return privateKey(isTextId(shown) ? shown : `${place}#${toHex(digestOf(key, 16))}`);
 }
 
 function foreignReceipt(): KQueueyError {
