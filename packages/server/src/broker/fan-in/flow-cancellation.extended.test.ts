@@ -256,6 +256,23 @@ test("a cluster below feature level 11 refuses the call and changes nothing", as
 });
 
 describe("an incomplete cancellation", () => {
+  test("waits for an heir in transit from a deleted queue, which was the last in its Raft group", async () => {
+    const bench = new CancelBench();
+    for (const queue of ["roots", "later", "q"]) await bench.create(queue, {});
+    expect(new Set(["roots", "later", "q"].map((queue) => bench.groupOf(queue))).size).toBe(3);
+    const root = await bench.root(1);
+    await bench.send("q", [child("roots", root, 0)]);
+    const endOutage = bench.fail(isCommand(COMMAND.deliver));
+    await bench.passOn(await bench.receiveOne("q"));
+    await bench.run((broker) => broker.deleteQueue(context(), "q"));
+    bench.cluster.advance(5_000);
+    await expect(bench.cancelFlow(root)).rejects.toThrow(/in transit/);
+    endOutage();
+    bench.cluster.advance(10_000);
+    expect(await bench.cancelFlow(root)).toEqual({ outcome: "cancelled", descendants: 1 });
+    expect(await bench.peek("later")).toEqual([]);
+  });
+
   test("leaves the parents closed while an heir stays in transit, and a repeat finishes it", async () => {
     const bench = await CancelBench.open();
     expect(bench.groupOf("later")).not.toBe(bench.groupOf("q"));

@@ -18,7 +18,12 @@ import {
   type QueueHolders,
   type QueueMachine,
 } from "@kqueuey/queue";
-import { type InspectQuery, type InspectResult, METADATA_GROUP } from "@kqueuey/replica";
+import {
+  decodeLayout,
+  type InspectQuery,
+  type InspectResult,
+  METADATA_GROUP,
+} from "@kqueuey/replica";
 import type { CallContext } from "../call-context.ts";
 import { servedLevel } from "../calls/call-engine.ts";
 import { withDeadline } from "../calls/deadline.ts";
@@ -90,9 +95,13 @@ export async function findHolders(
   };
 }
 
-/** Returns the Raft groups that can store messages, in ascending order. */
+/**
+ * Returns the Raft groups that can store messages, in ascending order. A group without queues is one of them, because
+ * the outbox of a deleted queue and its unreported endings stay there, and the catalogue does not record those.
+ */
 export function groupsOf(catalogue: QueueMachine): GroupId[] {
-  return [METADATA_GROUP, ...catalogue.remoteQueues.counts.keys()].sort((a, b) => a - b);
+  const placements = decodeLayout(catalogue.layout)?.groups ?? [];
+  return [METADATA_GROUP, ...placements.flatMap(({ id, state }) => (state === "active" ? id : []))];
 }
 
 /** Returns the current catalogue. Rejects below the feature level at which every leader can find holders. */
