@@ -1,4 +1,5 @@
 /** `kqueuey apply`: creates and updates the queues, schedules and topics of a file, and can delete all others. */
+import type { ClusterClient } from "@kqueuey/client";
 import { ownerOfManagedQueue } from "@kqueuey/contract";
 import { DECLARATIONS_BYTES_MAX, readDeclarations } from "@kqueuey/server";
 import type { Command } from "commander";
@@ -7,7 +8,7 @@ import { UsageError } from "../../args/usage-error.ts";
 import { addClusterOptions, print, withClient } from "../../cluster/cluster-command.ts";
 import type { CliContext } from "../../environment.ts";
 import { escapeControls, formatCount } from "../../render/table.ts";
-import { type ConfirmOptions, confirmOnCluster } from "../queue/confirm.ts";
+import { type ConfirmOptions, confirmOnCluster, warnOfChildren } from "../queue/confirm.ts";
 import { describeHeld, totalOf } from "./held-messages.ts";
 import { namingLine, planApply } from "./plan.ts";
 import { checkNothingIsHeld, type Deletion, planDeletions, runDeletion } from "./prune.ts";
@@ -86,6 +87,7 @@ async function apply(context: CliContext, path: string, options: Options): Promi
     const steps = await planApply(client, declarations, signal);
     const plan = { steps: prune ? steps.map(withoutLeftoverWarnings) : steps, deletions };
     for (const { text } of plan.steps.flatMap((step) => step.warnings ?? [])) warn(text);
+    await warnOfPrunedChildren(context, client, deletions ?? []);
     if (dryRun && options.discard !== true && deletions?.some(({ held }) => totalOf(held) > 0))
       warn("this plan deletes messages, so it is refused without --discard");
     if (dryRun) return plan;
@@ -99,6 +101,21 @@ async function apply(context: CliContext, path: string, options: Options): Promi
 /** Returns a function that prints a warning. */
 export function warnerOf(context: CliContext): (text: string) => void {
   return (text) => context.err(`warning: ${escapeControls(text)}\n`);
+}
+
+/** The parent of a deleted child may be in a queue that stays, so the plan alone does not show that it will stall. */
+async function warnOfPrunedChildren(
+  context: CliContext,
+  client: ClusterClient,
+  deletions: readonly Deletion[],
+): Promise<void> {
+  for (const { subject, held } of deletions) {
+    const { queue } = subject;
+    // A schedule also names its queue, but holds no messages.
+    if (queue === undefined || totalOf(held) === 0) continue;
+    for (const text of await warnOfChildren(context, client, { kind: "deleteQueue", queue }))
+      warnerOf(context)(`${subjectOf(subject)}: ${text}`);
+  }
 }
 
 function withoutLeftoverWarnings(step: Step): Step {

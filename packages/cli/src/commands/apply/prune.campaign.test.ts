@@ -64,6 +64,17 @@ test("prune shows its plan on a terminal, and deletes only after the answer yes"
   expect((await prune()).out).toContain("4 deleted");
 });
 
+test("prune warns of the children of waiting parents that its plan deletes", async () => {
+  const { own, prune } = await setUpPrune();
+  const { messageId } = await own.fanOut({
+    parent: { queue: "kept", body: "parent", key: "parent" },
+    children: ["a", "b"].map((body) => ({ queue: "old", body })),
+  });
+  const warning = `warning: queue old: The deleted messages include 2 children of waiting parents, such as ${messageId} in kept.`;
+  for (const flag of ["--dry-run", "--yes"])
+    expect((await prune("--discard", flag)).err).toContain(warning);
+});
+
 const FILLS: Record<string, (client: ClusterClient) => Promise<unknown>> = {
   available: (client) => client.queue("old").send("a"),
   delayed: (client) => client.queue("old").send({ body: "a", delayMs: 60_000 }),
