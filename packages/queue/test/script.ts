@@ -95,7 +95,7 @@ export class Script {
   /** Applies the same entries without an outcome sink. */
   #follower = newMachine();
   /** Replays the same entries as logs of the first feature level, and of each released level from 6. */
-  readonly #released = [1, 6, 7, 8, 9, 10].map((level) => newMachine(groupId(0), { level }));
+  readonly #released = [1, 6, 7, 8, 9, 10, 11].map((level) => newMachine(groupId(0), { level }));
   /** The accumulated checkpoints, one per entry. */
   readonly #store: UnitStore = new Map();
   /** The offsets of the body records in each entry. */

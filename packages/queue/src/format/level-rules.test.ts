@@ -42,6 +42,12 @@ const CHANGES = [
     `purgeFreesKeys hasFanIn reportsAwaitedEnds countsInterruptions rotatesGroups keepsCopies
     retentionCanBeOff recordsEveryRun marksRedrivenAttempts storesKeyDigests hasJointCompletions`,
   ],
+  [
+    11,
+    `sealSupersedesSlotResults omitsUnneededMarks hasFlows backsOffCrashes postponesBehindHold
+    turnsCountLeases followUpsStayInPartition lastDropIgnoresDiscards outagesEndKeys
+    inheritsRetention redrivesSkip`,
+  ],
 ] as const;
 
 test.each(CHANGES)(
