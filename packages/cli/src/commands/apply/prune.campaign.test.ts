@@ -1,6 +1,6 @@
 /** Tests `kqueuey apply --prune` against the real engine. */
 import type { ClusterClient } from "@kqueuey/client";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import type { CliContext } from "../../environment.ts";
 import { setUp } from "../../testing/command-line.ts";
 
@@ -62,6 +62,36 @@ test("prune shows its plan on a terminal, and deletes only after the answer yes"
   expect(await prune()).toEqual({ code: 130, out: "", err: `${PLAN}nothing was changed\n` });
   expect(await names()).toEqual(NAMES);
   expect((await prune()).out).toContain("4 deleted");
+});
+
+/** Makes all clients list the schedules of `kept` as for an access key without the right `inspect`. */
+async function hideScheduledMessages(own: ClusterClient): Promise<void> {
+  const queue = own.queue("kept");
+  const page = await queue.listSchedules();
+  const schedules = page.schedules.map((schedule) => ({ ...schedule, message: undefined }));
+  const list = vi.spyOn(Object.getPrototypeOf(queue), "listSchedules");
+  list.mockImplementation(async function (this: { name: string }) {
+    return { ...page, schedules: this.name === "kept" ? schedules : [] };
+  });
+  onTestFinished(() => list.mockRestore());
+}
+
+test("prune deletes a schedule that the key cannot read if the file declares others of its queue", async () => {
+  const { own, prune } = await setUpPrune();
+  await hideScheduledMessages(own);
+  const { out, err } = await prune("--yes");
+  expect([out.match(/^deleted schedule .*/gm), err]).toEqual([
+    ["deleted schedule b of queue kept"],
+    "",
+  ]);
+});
+
+test("prune keeps the schedules that the key cannot read if the file declares none, as in its export", async () => {
+  const { own, prune } = await setUpPrune({}, "queues: { kept }");
+  await hideScheduledMessages(own);
+  const { out, err } = await prune("--dry-run");
+  expect(out).not.toContain("schedule");
+  expect(err).toContain("schedule b of queue kept is not deleted, because export leaves it out");
 });
 
 test("prune warns of the children of waiting parents that its plan deletes", async () => {

@@ -51,6 +51,7 @@ export interface Deletion extends Resource {
 
 const ADVICE =
   "process or move the messages first, or run the command again with --discard to delete them";
+const MANAGED_QUEUE = "a file cannot declare a managed dead-letter queue";
 
 /** Returns the deletions in the order of their execution. Throws CONFIG_INVALID if one would break a declared queue. */
 export async function planDeletions(
@@ -70,7 +71,7 @@ export async function planDeletions(
   const declared = new Set(declarations.queues.map(({ name }) => name));
   const spared = [
     ...usedByOthers(inventory, managed, declared),
-    ...undeclarableSchedules(managed, declared, kept),
+    ...undeclarableSchedules(managed, declarations, kept),
     ...undeclarableSubscriptions(inventory, managed, declared, kept),
   ];
   for (const [subject, reason] of spared) {
@@ -114,20 +115,31 @@ function* usedByOthers(
   for (const [name, queue] of targets) if (!own.has(name)) yield* keep(queue, usedBy(name));
 }
 
-/** Yields the schedules of declared queues that `export` leaves out. Their absence from a file is not a choice. */
+/**
+ * Yields the schedules of declared queues that `export` leaves out. Their absence from a file is not a choice.
+ *
+ * An access key that cannot read a queue's messages exports none of its schedules. A file that has some is therefore
+ * not that key's export, and its author has removed the others.
+ */
 function* undeclarableSchedules(
   { queues }: ManagedInventory,
-  declared: ReadonlySet<string>,
+  declarations: Declarations,
   kept: ReadonlySet<string>,
 ): Iterable<readonly [Subject, reason: string]> {
-  for (const queue of queues.filter(({ name }) => declared.has(name))) {
+  const declared = new Map(declarations.queues.map((queue) => [queue.name, queue]));
+  for (const queue of queues) {
+    const owner = ownerOfManagedQueue(queue.name);
+    const entry = declared.get(owner ?? queue.name);
+    if (entry === undefined) continue;
+    const hasDeclaredSchedules = owner === undefined && entry.schedules.length > 0;
     for (const schedule of queue.schedules) {
       const subject = { queue: queue.name, schedule: schedule.name };
       if (kept.has(subjectOf(subject))) continue;
-      const problem = checkedSchedule(queue, schedule);
+      if (schedule.message === undefined && hasDeclaredSchedules) continue;
+      const problem = owner === undefined ? checkedSchedule(queue, schedule) : MANAGED_QUEUE;
       if (typeof problem !== "string") continue;
       const advice = `to stop it, run kqueuey schedule delete ${queue.name} ${schedule.name}`;
-      yield [subject, `a file cannot declare it (${problem}); ${advice}`];
+      yield [subject, `export leaves it out (${problem}); ${advice}`];
     }
   }
 }
@@ -140,12 +152,19 @@ function* undeclarableSubscriptions(
   kept: ReadonlySet<string>,
 ): Iterable<readonly [Subject, reason: string]> {
   const visible = new Set(all.queues.map(({ name }) => name));
-  for (const { topic, queue, deadLetterQueue: store } of subscriptions) {
-    if (store === undefined || !declared.has(queue) || !kept.has(subjectOf({ topic }))) continue;
-    if (visible.has(store) && ownerOfManagedQueue(store) === undefined) continue;
-    const problem = `its dead-letter queue ${store} is missing, hidden or managed`;
+  const problemOf = (queue: string, store: string | undefined): string | undefined => {
+    if (ownerOfManagedQueue(queue) !== undefined) return MANAGED_QUEUE;
+    if (store === undefined || (visible.has(store) && ownerOfManagedQueue(store) === undefined))
+      return undefined;
+    return `its dead-letter queue ${store} is missing, hidden or managed`;
+  };
+  for (const { topic, queue, deadLetterQueue } of subscriptions) {
+    const isDeclared = visible.has(queue) && declared.has(ownerOfManagedQueue(queue) ?? queue);
+    if (!isDeclared || !kept.has(subjectOf({ topic }))) continue;
+    const problem = problemOf(queue, deadLetterQueue);
+    if (problem === undefined) continue;
     const advice = `to end it, run kqueuey topic unsubscribe ${topic} ${queue}`;
-    yield [{ topic, subscription: queue }, `a file cannot declare it (${problem}); ${advice}`];
+    yield [{ topic, subscription: queue }, `export leaves it out (${problem}); ${advice}`];
   }
 }
 

@@ -127,12 +127,30 @@ test("applying an export with --prune keeps the schedules and subscriptions that
   const { out, err } = await run("apply", "q.yaml", "--prune", "--yes");
   expect(out.match(/^deleted .*/gm)).toEqual(["deleted schedule text of queue q"]);
   expect(err.trimEnd().split("\n")).toEqual([
-    "warning: schedule binary of queue q is not deleted, because a file cannot declare it (its body is not text); to stop it, run kqueuey schedule delete q binary",
-    "warning: subscription of queue q to topic t is not deleted, because a file cannot declare it (its dead-letter queue q.dead is missing, hidden or managed); to end it, run kqueuey topic unsubscribe t q",
+    "warning: schedule binary of queue q is not deleted, because export leaves it out (its body is not text); to stop it, run kqueuey schedule delete q binary",
+    "warning: subscription of queue q to topic t is not deleted, because export leaves it out (its dead-letter queue q.dead is missing, hidden or managed); to end it, run kqueuey topic unsubscribe t q",
   ]);
   expect(await run("export")).toEqual(exported);
 
   file = "queues: {}";
   expect(await run("apply", "q.yaml", "--prune", "--yes")).toMatchObject({ code: 0, err: "" });
   expect((await run("export")).out).toBe("queues: {}\n");
+});
+
+test("applying an export with --prune keeps what it left out of a managed dead-letter queue", async () => {
+  let file = "";
+  const { run, client } = setUp({ readFile: () => Buffer.from(file) });
+  const own = await client("q");
+  await own.queue("q.dead").putSchedule("probe", { everyMs: 60_000, message: "x" });
+  await own.createTopic("t");
+  await own.topic("t").subscribe("q.dead");
+  file = (await run("export")).out;
+
+  const { out, err } = await run("apply", "q.yaml", "--prune", "--yes");
+  expect(out).toBe("0 created, 0 updated, 0 deleted, 2 unchanged\n");
+  expect(err).toMatch(/schedule probe of queue q.dead is not deleted.*\n.*unsubscribe t q.dead/);
+
+  file = "queues: {}\ntopics: { t }";
+  expect(await run("apply", "q.yaml", "--prune", "--yes")).toMatchObject({ code: 0, err: "" });
+  expect((await run("export")).out).toBe("queues: {}\ntopics:\n  t:\n");
 });
