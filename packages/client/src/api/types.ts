@@ -156,7 +156,7 @@ export interface Message<Data = unknown> {
   readonly groupId: string | undefined;
   /** FIFO queues only: the sequence number, 20 decimal digits that increase with each message. */
   readonly sequenceNumber: string | undefined;
-  /** FIFO queues only: the deduplication id, either given by the sender or derived from the body. */
+  /** The deduplication key, if the message has one. A FIFO queue may have derived it from the body. */
   readonly deduplicationId: string | undefined;
   /** For a parent, the counts of its children when it was released. */
   readonly children?: ChildCounts | undefined;
