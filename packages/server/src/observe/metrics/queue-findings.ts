@@ -4,9 +4,12 @@
  */
 import { KQueueyError } from "@kqueuey/contract";
 import { CallAborter } from "../../broker/call-signal.ts";
-import type { HealthApi } from "../../broker/health-api.ts";
+import type { HealthApi, QueueHealth } from "../../broker/health-api.ts";
 import type { Exposition } from "./exposition.ts";
 import type { QueueSelection } from "./queue-metrics.ts";
+
+/** The longest wait for the health check. By default, Prometheus abandons a scrape after ten seconds. */
+const CHECK_MS_MAX = 7_000;
 
 /** Adds a series for each finding of the `queuesMax` most urgent queues of its kind, and of the named queues. */
 export async function addQueueFindings(
@@ -15,14 +18,27 @@ export async function addQueueFindings(
   { queuesMax, names }: QueueSelection,
 ): Promise<void> {
   if (queuesMax + names.size === 0) return;
-  const context = { principal: "", signal: new CallAborter() };
-  const query = { queue: "", search: "", listsKinds: true };
-  // A node that has just lost its quorum must still report its other metrics.
-  const verdict = await health.getQueueHealth(context, query).catch((error: unknown) => {
-    if (!KQueueyError.is(error)) throw error;
-  });
+  const verdict = await judgeQueues(health);
   for (const [finding, queues] of Object.entries(verdict?.queuesByKind ?? {})) {
     for (const queue of queues.filter((name, at) => at < queuesMax || names.has(name)))
       exposition.add("kqueuey_queue_finding", 1, { queue, finding });
+  }
+}
+
+/** Returns undefined if the check fails or is slow, because a node in trouble must still report its other metrics. */
+async function judgeQueues(health: HealthApi): Promise<QueueHealth | undefined> {
+  const context = { principal: "", signal: new CallAborter() };
+  const query = { queue: "", search: "", listsKinds: true };
+  let timer: NodeJS.Timeout | undefined;
+  const late = new Promise<undefined>((resolve) => {
+    timer = setTimeout(() => resolve(undefined), CHECK_MS_MAX);
+  });
+  try {
+    return await Promise.race([health.getQueueHealth(context, query), late]);
+  } catch (error) {
+    if (KQueueyError.is(error)) return undefined;
+    throw error;
+  } finally {
+    clearTimeout(timer);
   }
 }
