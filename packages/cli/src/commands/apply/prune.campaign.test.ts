@@ -1,5 +1,5 @@
 /** Tests `kqueuey apply --prune` against the real engine. */
-import type { ClusterClient } from "@kqueuey/client";
+import type { ClusterClient, QueueHandle } from "@kqueuey/client";
 import { expect, onTestFinished, test, vi } from "vitest";
 import type { CliContext } from "../../environment.ts";
 import { setUp } from "../../testing/command-line.ts";
@@ -69,7 +69,8 @@ async function hideScheduledMessages(own: ClusterClient): Promise<void> {
   const queue = own.queue("kept");
   const page = await queue.listSchedules();
   const schedules = page.schedules.map((schedule) => ({ ...schedule, message: undefined }));
-  const list = vi.spyOn(Object.getPrototypeOf(queue), "listSchedules");
+  const prototype: QueueHandle = Object.getPrototypeOf(queue);
+  const list = vi.spyOn(prototype, "listSchedules");
   list.mockImplementation(async function (this: { name: string }) {
     return { ...page, schedules: this.name === "kept" ? schedules : [] };
   });

@@ -67,7 +67,7 @@ export function overrideChangesOf(edit: OverridesEdit): ReadonlyMap<string, Limi
   return changes;
 }
 
-/** Saves an edited list of limits. Returns whether any had changed, or the text of a conflict that has saved nothing. */
+/** Saves an edited list of limits. Returns whether any had changed, or the text of a conflict that saved nothing. */
 export async function saveOverrides(queue: string, edit: OverridesEdit): Promise<boolean | string> {
   const changes = overrideChangesOf(edit);
   if (typeof changes === "string") return changes;
