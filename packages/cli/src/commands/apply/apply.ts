@@ -11,7 +11,7 @@ import { escapeControls, formatCount } from "../../render/table.ts";
 import { type ConfirmOptions, confirmOnCluster, warnOfChildren } from "../queue/confirm.ts";
 import { describeHeld, totalOf } from "./held-messages.ts";
 import { namingLine, planApply } from "./plan.ts";
-import { checkNothingIsHeld, type Deletion, planDeletions, runDeletion } from "./prune.ts";
+import { checkNothingIsLost, type Deletion, planDeletions, runDeletion } from "./prune.ts";
 import { type Change, type Outcome, type Step, subjectOf } from "./step.ts";
 
 interface Options extends ConfirmOptions {
@@ -46,7 +46,7 @@ export function addApply(parent: Command, context: CliContext): void {
       "--prune",
       "also delete the queues, schedules, topics and subscriptions that the file lacks",
     )
-    .option("--discard", "let --prune delete queues that hold messages or dead letters")
+    .option("--discard", "let --prune delete messages, dead letters and what export leaves out")
     .option("-y, --yes", "skip the confirmation prompt; a script needs it only for --prune")
     .addHelpText(
       "after",
@@ -88,8 +88,7 @@ async function apply(context: CliContext, path: string, options: Options): Promi
     const plan = { steps: prune ? steps.map(withoutLeftoverWarnings) : steps, deletions };
     for (const { text } of plan.steps.flatMap((step) => step.warnings ?? [])) warn(text);
     await warnOfPrunedChildren(context, client, deletions ?? []);
-    if (dryRun && options.discard !== true && deletions?.some(({ held }) => totalOf(held) > 0))
-      warn("this plan deletes messages, so it is refused without --discard");
+    if (dryRun && options.discard !== true) warnOfRefusal(deletions ?? [], warn);
     if (dryRun) return plan;
     await confirmPlan(context, options, file, plan);
     return await runPlan(context, options, file, plan);
@@ -101,6 +100,13 @@ async function apply(context: CliContext, path: string, options: Options): Promi
 /** Returns a function that prints a warning. */
 export function warnerOf(context: CliContext): (text: string) => void {
   return (text) => context.err(`warning: ${escapeControls(text)}\n`);
+}
+
+function warnOfRefusal(deletions: readonly Deletion[], warn: (text: string) => void): void {
+  if (deletions.some(({ held }) => totalOf(held) > 0))
+    warn("this plan deletes messages, so it is refused without --discard");
+  if (deletions.some(({ omission }) => omission !== undefined))
+    warn("this plan deletes what export leaves out, so it is refused without --discard");
 }
 
 /** The parent of a deleted child may be in a queue that stays, so the plan alone does not show that it will stall. */
@@ -139,7 +145,7 @@ async function confirmPlan(
   const isConfirmed = options.yes === true;
   if (canAsk && !isConfirmed) context.err(renderPlan(plan, "plan"));
   else if (options.json !== true) context.out(renderPlan(plan, "plan"));
-  if (options.discard !== true) checkNothingIsHeld(deletions);
+  if (options.discard !== true) checkNothingIsLost(deletions);
   if (!canAsk && !isConfirmed)
     throw new UsageError(
       "nothing was changed: without a terminal, --prune deletes only with --yes",
@@ -182,12 +188,13 @@ function resultsOf({ steps, deletions = [] }: Work): readonly object[] {
       changes,
       ...(warnings.length > 0 && { warnings: warnings.map(({ text }) => text) }),
     })),
-    ...deletions.map(({ subject, held, workers }) => ({
+    ...deletions.map(({ subject, held, workers, omission }) => ({
       ...subject,
       outcome: "deleted",
       changes: [],
       messages: totalOf(held),
       ...(workers > 0 && { workers }),
+      ...(omission !== undefined && { warnings: [describeOmission(omission)] }),
     })),
   ];
 }
@@ -200,14 +207,20 @@ function renderPlan(plan: Work, title: string): string {
   ].join("");
 }
 
-function renderDeletion({ subject, held, workers, hasRecords = false }: Deletion): string {
+function describeOmission(reason: string): string {
+  return `export leaves it out, because ${reason}`;
+}
+
+function renderDeletion(deletion: Deletion): string {
+  const { subject, held, workers, omission, hasRecords = false } = deletion;
   const records = hasRecords ? " with its history and results" : "";
   const messages = totalOf(held) === 0 ? "" : `  it holds ${describeHeld(held)}\n`;
   const users =
     workers === 0
       ? ""
       : `  it has ${formatCount(workers)} active worker${workers === 1 ? "" : "s"}\n`;
-  return `would delete ${subjectOf(subject)}${records}\n${messages}${users}`;
+  const omitted = omission === undefined ? "" : `  ${escapeControls(describeOmission(omission))}\n`;
+  return `would delete ${subjectOf(subject)}${records}\n${messages}${users}${omitted}`;
 }
 
 /** Describes a step and its changes, or returns nothing if it changes nothing. */

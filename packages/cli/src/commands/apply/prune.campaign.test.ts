@@ -77,22 +77,25 @@ async function hideScheduledMessages(own: ClusterClient): Promise<void> {
   onTestFinished(() => list.mockRestore());
 }
 
-test("prune deletes a schedule that the key cannot read if the file declares others of its queue", async () => {
-  const { own, prune } = await setUpPrune();
+test.each([
+  "queues: { kept }",
+  "queues: { kept: { schedules: { a: { every: 1h }, renamed: { every: 1h } } } }",
+])("prune changes nothing if the key cannot read a schedule that is not in %s", async (file) => {
+  const { own, prune } = await setUpPrune({}, file);
   await hideScheduledMessages(own);
-  const { out, err } = await prune("--yes");
-  expect([out.match(/^deleted schedule .*/gm), err]).toEqual([
-    ["deleted schedule b of queue kept"],
-    "",
-  ]);
+  const { code, out, err } = await prune("--yes");
+  expect(code).toBe(5);
+  expect(out).not.toMatch(/^(created|updated|deleted) /m);
+  expect(err).toMatch(/schedule . of queue kept would be deleted .* needs the right inspect/);
 });
 
-test("prune keeps the schedules that the key cannot read if the file declares none, as in its export", async () => {
-  const { own, prune } = await setUpPrune({}, "queues: { kept }");
+test("a refusal names both the messages and the schedules that --discard would delete", async () => {
+  const { own, prune } = await setUpPrune();
+  await own.queue("old").send("a");
   await hideScheduledMessages(own);
-  const { out, err } = await prune("--dry-run");
-  expect(out).not.toContain("schedule");
-  expect(err).toContain("schedule b of queue kept is not deleted, because export leaves it out");
+  expect((await prune("--yes", "--json")).err).toMatch(
+    /queue old holds .*; also, schedule b of queue kept .* kqueuey schedule delete kept b/,
+  );
 });
 
 test("prune warns of the children of waiting parents that its plan deletes", async () => {

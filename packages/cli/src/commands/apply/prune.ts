@@ -12,7 +12,7 @@ import { type Declarations, declarationsError } from "@kqueuey/server";
 import { readQueueStats } from "../../cluster/queue-stats.ts";
 import { ignoreMissingTopic } from "../../cluster/topic-lists.ts";
 import { formatCount } from "../../render/table.ts";
-import { checkedSchedule } from "../export/exported-file.ts";
+import { exportedFileOf } from "../export/exported-file.ts";
 import {
   describeHeld,
   type HeldMessages,
@@ -47,11 +47,12 @@ export interface Deletion extends Resource {
   readonly held: HeldMessages;
   /** How many workers have used it in the last minute, if it is a queue. */
   readonly workers: number;
+  /** Why `export` leaves it out, if that can explain its absence from the file. */
+  readonly omission: string | undefined;
 }
 
 const ADVICE =
   "process or move the messages first, or run the command again with --discard to delete them";
-const MANAGED_QUEUE = "a file cannot declare a managed dead-letter queue";
 
 /** Returns the deletions in the order of their execution. Throws CONFIG_INVALID if one would break a declared queue. */
 export async function planDeletions(
@@ -69,12 +70,8 @@ export async function planDeletions(
   checkDeadLetterQueues(declarations, managed);
   const kept = new Set([...subjectsOf(declarations)].map(subjectOf));
   const declared = new Set(declarations.queues.map(({ name }) => name));
-  const spared = [
-    ...usedByOthers(inventory, managed, declared),
-    ...undeclarableSchedules(managed, declarations, kept),
-    ...undeclarableSubscriptions(inventory, managed, declared, kept),
-  ];
-  for (const [subject, reason] of spared) {
+  const omissions = omissionsOf(inventory, kept);
+  for (const [subject, reason] of usedByOthers(inventory, managed, declared)) {
     if (!kept.has(subjectOf(subject)))
       warn(`${subjectOf(subject)} is not deleted, because ${reason}`);
     kept.add(subjectOf(subject));
@@ -88,8 +85,37 @@ export async function planDeletions(
   return await readEach(undeclared, async (resource) => ({
     held: await resource.count(),
     workers: workers.get(subjectOf(resource.subject)) ?? 0,
+    omission: omissions.get(subjectOf(resource.subject)),
     ...resource,
   }));
+}
+
+/**
+ * Returns why `export` leaves out each schedule and subscription whose queue and topic are in the file. If the file is an
+ * export, its author has not chosen to remove them.
+ */
+function omissionsOf(
+  inventory: Inventory,
+  declared: ReadonlySet<string>,
+): ReadonlyMap<string, string> {
+  const isDeclared = (subject: Subject): boolean => declared.has(subjectOf(subject));
+  const staying = new Set(
+    inventory.queues
+      .map(({ name }) => name)
+      .filter((name) => isDeclared({ queue: ownerOfManagedQueue(name) ?? name })),
+  );
+  // Exporting a schedule is slow, and the declared ones are not deleted anyway.
+  const queues = inventory.queues.map((queue) => ({
+    ...queue,
+    schedules: queue.schedules.filter(
+      ({ name }) => staying.has(queue.name) && !isDeclared({ queue: queue.name, schedule: name }),
+    ),
+  }));
+  const entries = exportedFileOf({ ...inventory, queues }).omittedEntries.filter(
+    ({ subject: { topic, subscription = "" } }) =>
+      topic === undefined || (isDeclared({ topic }) && staying.has(subscription)),
+  );
+  return new Map(entries.map(({ subject, reason }) => [subjectOf(subject), reason]));
 }
 
 /** Yields the key's topics and queues on which a queue outside its management depends. */
@@ -113,59 +139,6 @@ function* usedByOthers(
     yield* keep(ownerOfManagedQueue(deadLetterQueue) ?? deadLetterQueue, usedBy(queue));
   }
   for (const [name, queue] of targets) if (!own.has(name)) yield* keep(queue, usedBy(name));
-}
-
-/**
- * Yields the schedules of declared queues that `export` leaves out. Their absence from a file is not a choice.
- *
- * An access key that cannot read a queue's messages exports none of its schedules. A file that has some is therefore
- * not that key's export, and its author has removed the others.
- */
-function* undeclarableSchedules(
-  { queues }: ManagedInventory,
-  declarations: Declarations,
-  kept: ReadonlySet<string>,
-): Iterable<readonly [Subject, reason: string]> {
-  const declared = new Map(declarations.queues.map((queue) => [queue.name, queue]));
-  for (const queue of queues) {
-    const owner = ownerOfManagedQueue(queue.name);
-    const entry = declared.get(owner ?? queue.name);
-    if (entry === undefined) continue;
-    const hasDeclaredSchedules = owner === undefined && entry.schedules.length > 0;
-    for (const schedule of queue.schedules) {
-      const subject = { queue: queue.name, schedule: schedule.name };
-      if (kept.has(subjectOf(subject))) continue;
-      if (schedule.message === undefined && hasDeclaredSchedules) continue;
-      const problem = owner === undefined ? checkedSchedule(queue, schedule) : MANAGED_QUEUE;
-      if (typeof problem !== "string") continue;
-      const advice = `to stop it, run kqueuey schedule delete ${queue.name} ${schedule.name}`;
-      yield [subject, `export leaves it out (${problem}); ${advice}`];
-    }
-  }
-}
-
-/** Yields the subscriptions of declared queues to declared topics that `export` leaves out. */
-function* undeclarableSubscriptions(
-  all: Inventory,
-  { subscriptions }: ManagedInventory,
-  declared: ReadonlySet<string>,
-  kept: ReadonlySet<string>,
-): Iterable<readonly [Subject, reason: string]> {
-  const visible = new Set(all.queues.map(({ name }) => name));
-  const problemOf = (queue: string, store: string | undefined): string | undefined => {
-    if (ownerOfManagedQueue(queue) !== undefined) return MANAGED_QUEUE;
-    if (store === undefined || (visible.has(store) && ownerOfManagedQueue(store) === undefined))
-      return undefined;
-    return `its dead-letter queue ${store} is missing, hidden or managed`;
-  };
-  for (const { topic, queue, deadLetterQueue } of subscriptions) {
-    const isDeclared = visible.has(queue) && declared.has(ownerOfManagedQueue(queue) ?? queue);
-    if (!isDeclared || !kept.has(subjectOf({ topic }))) continue;
-    const problem = problemOf(queue, deadLetterQueue);
-    if (problem === undefined) continue;
-    const advice = `to end it, run kqueuey topic unsubscribe ${topic} ${queue}`;
-    yield [{ topic, subscription: queue }, `export leaves it out (${problem}); ${advice}`];
-  }
 }
 
 /** Maps each queue to the dead-letter queue that the user has chosen for it, if that is another queue. */
@@ -193,14 +166,38 @@ function chainFrom(name: string, targets: ReadonlyMap<string, string>): Readonly
   return chain;
 }
 
-/** Throws UNSAFE if the plan would delete messages. */
-export function checkNothingIsHeld(deletions: readonly Deletion[]): void {
-  const [first, ...others] = deletions.filter(({ held }) => totalOf(held) > 0);
-  if (first === undefined) return;
+/** Throws UNSAFE if the plan would delete messages, or something that `export` leaves out. */
+export function checkNothingIsLost(deletions: readonly Deletion[]): void {
+  const holding = deletions.filter(({ held }) => totalOf(held) > 0);
+  const omitted = deletions.filter(({ omission }) => omission !== undefined);
+  // Both kinds are named, because --discard permits both.
+  const reasons = [
+    ...describeFirst(holding, ({ held }) => [`holds ${describeHeld(held)}`, ADVICE]),
+    ...describeFirst(omitted, ({ subject, omission }) => [
+      `would be deleted although an export cannot contain it (${omission})`,
+      `omit --prune to keep it, or delete it with ${deletingCommandOf(subject)} or --discard`,
+    ]),
+  ];
+  if (reasons.length > 0)
+    throw new KQueueyError("UNSAFE", `nothing was changed, because ${reasons.join("; also, ")}`);
+}
+
+/** Describes the problem of the first deletion, if there is one, and counts the others. */
+function describeFirst(
+  [first, ...others]: readonly Deletion[],
+  describe: (deletion: Deletion) => readonly [problem: string, advice: string],
+): readonly string[] {
+  if (first === undefined) return [];
+  const [problem, advice] = describe(first);
   const more =
     others.length === 0 ? "" : `, and the plan has ${formatCount(others.length)} more like it`;
-  const reason = `${subjectOf(first.subject)} holds ${describeHeld(first.held)}${more}`;
-  throw new KQueueyError("UNSAFE", `nothing was changed, because ${reason}: ${ADVICE}`);
+  return [`${subjectOf(first.subject)} ${problem}${more}: ${advice}`];
+}
+
+function deletingCommandOf({ queue, schedule, topic, subscription }: Subject): string {
+  return topic === undefined
+    ? `kqueuey schedule delete ${queue} ${schedule}`
+    : `kqueuey topic unsubscribe ${topic} ${subscription}`;
 }
 
 /** Makes one confirmed deletion. It throws UNSAFE instead if the plan showed no messages, and some have arrived. */

@@ -1,5 +1,6 @@
 /** Tests the text that `kqueuey export` prints, and what it names as left out. */
 import { CreateQueueCommand, SQSClient } from "@aws-sdk/client-sqs";
+import type { ClusterClient } from "@kqueuey/client";
 import { expect, test } from "vitest";
 import { setUp } from "../../testing/command-line.ts";
 
@@ -113,44 +114,57 @@ test("export names what the file cannot express, and applying the rest changes n
     expect((await run("apply", "q.yaml")).out).toBe("0 created, 0 updated, 5 unchanged\n");
 });
 
-test("applying an export with --prune keeps the schedules and subscriptions that it left out", async () => {
+const OMITTED_ENTRIES: Record<string, (own: ClusterClient) => Promise<unknown>> = {
+  "schedule binary of queue q": (own) =>
+    own.queue("q").putSchedule("binary", { everyMs: 60_000, message: Uint8Array.of(0xff) }),
+  "schedule probe of queue q.dead": (own) =>
+    own.queue("q.dead").putSchedule("probe", { everyMs: 60_000, message: "x" }),
+  "subscription of queue q to topic t": (own) =>
+    own.topic("t").subscribe("q", { deadLetterQueue: "q.dead" }),
+  "subscription of queue q.dead to topic t": (own) => own.topic("t").subscribe("q.dead"),
+};
+
+/** Creates a queue, a topic and one entry that `export` leaves out. */
+async function setUpOmission(create: (own: ClusterClient) => Promise<unknown>) {
   let file = "";
   const { run, client } = setUp({ readFile: () => Buffer.from(file) });
   const own = await client("q");
-  await own.queue("q").putSchedule("binary", { everyMs: 60_000, message: Uint8Array.of(0xff) });
   await own.createTopic("t");
-  await own.topic("t").subscribe("q", { deadLetterQueue: "q.dead" });
-  const exported = await run("export");
-  file = exported.out;
-  await own.queue("q").putSchedule("text", { everyMs: 60_000, message: "x" });
+  await create(own);
+  const prune = (text: string, ...flags: string[]) => {
+    file = text;
+    return run("apply", "q.yaml", "--prune", ...flags);
+  };
+  return { run, prune, exported: await run("export") };
+}
 
-  const { out, err } = await run("apply", "q.yaml", "--prune", "--yes");
-  expect(out.match(/^deleted .*/gm)).toEqual(["deleted schedule text of queue q"]);
-  expect(err.trimEnd().split("\n")).toEqual([
-    "warning: schedule binary of queue q is not deleted, because export leaves it out (its body is not text); to stop it, run kqueuey schedule delete q binary",
-    "warning: subscription of queue q to topic t is not deleted, because export leaves it out (its dead-letter queue q.dead is missing, hidden or managed); to end it, run kqueuey topic unsubscribe t q",
-  ]);
-  expect(await run("export")).toEqual(exported);
+test.each(Object.entries(OMITTED_ENTRIES))(
+  "applying an export with --prune deletes the omitted %s only with --discard",
+  async (subject, create) => {
+    const { run, prune, exported } = await setUpOmission(create);
+    expect(exported.err).toContain(`${subject}, because `);
 
-  file = "queues: {}";
-  expect(await run("apply", "q.yaml", "--prune", "--yes")).toMatchObject({ code: 0, err: "" });
-  expect((await run("export")).out).toBe("queues: {}\n");
-});
+    const plan = await prune(exported.out, "--dry-run");
+    expect(plan.out).toContain(`would delete ${subject}\n  export leaves it out, because `);
+    expect(plan.err).toContain("refused without --discard");
+    const { results } = JSON.parse((await prune(exported.out, "--dry-run", "--json")).out);
+    expect(results.at(-1).warnings).toEqual([expect.stringContaining("export leaves it out")]);
 
-test("applying an export with --prune keeps what it left out of a managed dead-letter queue", async () => {
-  let file = "";
-  const { run, client } = setUp({ readFile: () => Buffer.from(file) });
-  const own = await client("q");
-  await own.queue("q.dead").putSchedule("probe", { everyMs: 60_000, message: "x" });
-  await own.createTopic("t");
-  await own.topic("t").subscribe("q.dead");
-  file = (await run("export")).out;
+    const refused = await prune(exported.out, "--yes");
+    expect(refused.code).toBe(5);
+    expect(refused.err).toContain(`nothing was changed, because ${subject} would be deleted`);
+    expect(await run("export")).toEqual(exported);
 
-  const { out, err } = await run("apply", "q.yaml", "--prune", "--yes");
-  expect(out).toBe("0 created, 0 updated, 0 deleted, 2 unchanged\n");
-  expect(err).toMatch(/schedule probe of queue q.dead is not deleted.*\n.*unsubscribe t q.dead/);
+    expect((await prune(exported.out, "--yes", "--discard")).out).toContain(`deleted ${subject}`);
+    expect((await run("export")).err).toBe("");
+  },
+);
 
-  file = "queues: {}\ntopics: { t }";
-  expect(await run("apply", "q.yaml", "--prune", "--yes")).toMatchObject({ code: 0, err: "" });
-  expect((await run("export")).out).toBe("queues: {}\ntopics:\n  t:\n");
-});
+test.each(Object.entries(OMITTED_ENTRIES))(
+  "--prune deletes the omitted %s together with its queue",
+  async (_subject, create) => {
+    const { run, prune } = await setUpOmission(create);
+    expect(await prune("queues: {}\ntopics: { t }", "--yes")).toMatchObject({ code: 0, err: "" });
+    expect(await run("export")).toMatchObject({ out: "queues: {}\ntopics:\n  t:\n", err: "" });
+  },
+);

@@ -8,7 +8,7 @@ import type { Schedule, Subscription, TopicSummary } from "@kqueuey/client";
 import { errorMessage, FIFO_DEFAULTS, LONG_MS, ownerOfManagedQueue } from "@kqueuey/contract";
 import { findZoneAmbiguity, readDeclarations } from "@kqueuey/server";
 import { type Inventory, indexSubscriptions, type StoredQueue } from "../apply/inventory.ts";
-import { subjectOf } from "../apply/step.ts";
+import { type Subject, subjectOf } from "../apply/step.ts";
 import {
   queueSettings,
   scheduleSettings,
@@ -18,11 +18,19 @@ import {
 } from "./settings.ts";
 import { formatYaml, type Mapping } from "./yaml-text.ts";
 
+/** A schedule or a subscription that the file leaves out completely. */
+interface OmittedEntry {
+  readonly subject: Subject;
+  readonly reason: string;
+}
+
 /** The content of a declared file. */
 export interface ExportedFile {
   readonly content: Mapping;
   /** Names each thing that the cluster has and the file cannot express. */
   readonly omitted: readonly string[];
+  /** The schedules and subscriptions among those things. */
+  readonly omittedEntries: readonly OmittedEntry[];
 }
 
 /** The state of one export. */
@@ -30,6 +38,7 @@ interface Draft {
   /** The queues of the file, each with the dead-letter queue that it has been given so far. */
   readonly queues: Map<string, string | undefined>;
   readonly omitted: string[];
+  readonly omittedEntries: OmittedEntry[];
 }
 
 /** A managed dead-letter queue inherits its owner's retention period, and at least this one. */
@@ -41,6 +50,7 @@ export function exportedFileOf(inventory: Inventory): ExportedFile {
   const draft: Draft = {
     queues: new Map(chosen.map(({ name }) => [name, undefined])),
     omitted: [],
+    omittedEntries: [],
   };
   const queues = Object.fromEntries(chosen.map((queue) => [queue.name, exportQueue(draft, queue)]));
   const owners = new Map(chosen.map((queue) => [queue.name, queue]));
@@ -55,7 +65,14 @@ export function exportedFileOf(inventory: Inventory): ExportedFile {
       exportTopic(draft, topic, byTopic.get(topic.name) ?? []),
     ]),
   );
-  return { content: { queues, topics: unlessEmpty(topics) }, omitted: draft.omitted };
+  const { omitted, omittedEntries } = draft;
+  return { content: { queues, topics: unlessEmpty(topics) }, omitted, omittedEntries };
+}
+
+function omitEntry(draft: Draft, subject: Subject, reason: string): void {
+  const article = subject.subscription === undefined ? "" : "the ";
+  draft.omitted.push(`${article}${subjectOf(subject)}, because ${reason}`);
+  draft.omittedEntries.push({ subject, reason });
 }
 
 function exportQueue(draft: Draft, queue: StoredQueue): Mapping {
@@ -119,18 +136,14 @@ function findDeadLetterProblem(
   return chain.has(name) ? `the dead letters of queue ${target} lead back to it` : undefined;
 }
 
-function exportSchedule(
-  { omitted }: Draft,
-  queue: StoredQueue,
-  schedule: Schedule,
-): Mapping | undefined {
-  const subject = subjectOf({ queue: queue.name, schedule: schedule.name });
+function exportSchedule(draft: Draft, queue: StoredQueue, schedule: Schedule): Mapping | undefined {
+  const subject = { queue: queue.name, schedule: schedule.name };
   const settings = checkedSchedule(queue, schedule);
   if (typeof settings === "string") {
-    omitted.push(`${subject}, because ${settings}`);
+    omitEntry(draft, subject, settings);
     return undefined;
   }
-  if (schedule.isPaused) omitted.push(`the pause of ${subject}`);
+  if (schedule.isPaused) draft.omitted.push(`the pause of ${subjectOf(subject)}`);
   return settings;
 }
 
@@ -138,10 +151,7 @@ function exportSchedule(
  * Returns the keys of a schedule, or the reason why a file cannot declare it. A stored schedule may no longer be valid
  * as a new one, for example after its queue's size limit was lowered.
  */
-export function checkedSchedule(
-  { name, attributes }: StoredQueue,
-  schedule: Schedule,
-): Mapping | string {
+function checkedSchedule({ name, attributes }: StoredQueue, schedule: Schedule): Mapping | string {
   const settings = scheduleSettings(schedule);
   if (typeof settings === "string") return settings;
   const queue = {
@@ -177,8 +187,10 @@ function omitManagedSettings(draft: Draft, queue: StoredQueue, owner: StoredQueu
   })
     .filter(([, value]) => value !== undefined)
     .map(([key]) => key);
-  if (queue.schedules.length > 0) changed.push("schedules");
   if (changed.length > 0) draft.omitted.push(`the settings of ${subject} (${changed.join(", ")})`);
+  const reason = "a file cannot declare a managed dead-letter queue";
+  for (const { name } of queue.schedules)
+    omitEntry(draft, { queue: queue.name, schedule: name }, reason);
 }
 
 function exportTopic(
@@ -196,15 +208,10 @@ function exportTopic(
   };
 }
 
-function exportSubscription(
-  { queues, omitted }: Draft,
-  subscription: Subscription,
-): Mapping | undefined {
+function exportSubscription(draft: Draft, subscription: Subscription): Mapping | undefined {
   const { topic, queue, deadLetterQueue = queue } = subscription;
-  const missing = [queue, deadLetterQueue].find((name) => !queues.has(name));
+  const missing = [queue, deadLetterQueue].find((name) => !draft.queues.has(name));
   if (missing === undefined) return subscriptionSettings(subscription);
-  omitted.push(
-    `the ${subjectOf({ topic, subscription: queue })}, because queue ${missing} is not in the file`,
-  );
+  omitEntry(draft, { topic, subscription: queue }, `queue ${missing} is not in the file`);
   return undefined;
 }
