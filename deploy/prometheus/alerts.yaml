@@ -85,12 +85,14 @@ groups:
           summary: "{{ $labels.instance }} reports the condition {{ $labels.condition }}."
           description: See docs/specification/diagnoses.md for the meaning and remedy of each condition.
       - alert: KQueueyNodeNotJudged
-        expr: up{job="kqueuey"} == 1 unless ignoring (finding, peer, group, kind) kqueuey_finding
+        expr: |
+          up{job="kqueuey"} == 1 unless ignoring (finding, peer, group, kind) kqueuey_finding
+            or kqueuey_queue_finding{queue="", finding="unknown"}
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} reports no findings, so the alerts that depend on them cannot fire."
-          description: Nodes report findings from release 2.1.0. Finish the upgrade, and check that the scrape job keeps kqueuey_finding.
+          summary: "{{ $labels.instance }} reports no findings about itself or its queues, so the alerts that depend on them cannot fire."
+          description: Nodes report findings from release 2.1.0. Finish the upgrade, and check that the scrape job keeps kqueuey_finding. If the alert has the finding unknown, the check of the queues is late or fails, so run `kqueuey doctor`.
       - alert: KQueueyFinding
         expr: kqueuey_finding{finding=~"disk.unresponsive|loop.stalled|peer.cut|peer.distant"} == 1
         for: 10m

@@ -67,6 +67,12 @@ const SITUATIONS: readonly (readonly [string, readonly Metrics[], readonly strin
     ["KQueueyNodeNotJudged"],
   ],
   [
+    "a leader that cannot judge the queues",
+    [{ ...LEADER, ...finding("unknown", "1x30", "") }],
+    ["KQueueyNodeNotJudged"],
+  ],
+  ["a single queue that cannot be judged", [{ ...LEADER, ...finding("unknown") }], []],
+  [
     "a slow disk",
     [{ ...LEADER, 'kqueuey_finding finding="disk.slow"': "1x30" }],
     ["KQueueySlowDisk"],

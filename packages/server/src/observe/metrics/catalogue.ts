@@ -156,7 +156,7 @@ export const METRICS = {
   },
   kqueuey_queue_finding: {
     type: "gauge",
-    help: "1 while the given finding applies to the queue, such as failing, no_worker, stalled, full or dead_letters, or unknown if the queue could not be judged; absent otherwise (reported by the cluster leader only).",
+    help: "1 while the given finding applies to the queue, such as failing, no_worker, stalled, full or dead_letters, or unknown if the queue could not be judged, with an empty name if no queue could; absent otherwise (reported by the cluster leader only).",
     labels: ["queue", "finding"],
   },
   kqueuey_queue_stalled_parents: {

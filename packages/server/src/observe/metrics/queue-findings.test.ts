@@ -6,7 +6,7 @@ import { addQueueFindings } from "./queue-findings.ts";
 
 const PROMETHEUS_TIMEOUT_MS = 10_000;
 
-test("a scrape leaves out the findings about queues if their check would outlast its timeout", async () => {
+test("a scrape reports the health of the queues as unknown if their check would outlast its timeout", async () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());
   const stalled: HealthApi = { getQueueHealth: () => new Promise(() => {}) };
@@ -16,5 +16,7 @@ test("a scrape leaves out the findings about queues if their check would outlast
   void adding.then(ended);
   await vi.advanceTimersByTimeAsync(PROMETHEUS_TIMEOUT_MS - 1);
   expect(ended).toHaveBeenCalled();
-  expect(exposition.bytes().toString()).not.toContain("kqueuey_queue_finding");
+  expect(exposition.bytes().toString()).toContain(
+    'kqueuey_queue_finding{queue="",finding="unknown"} 1',
+  );
 });

@@ -19,7 +19,12 @@ export async function addQueueFindings(
 ): Promise<void> {
   if (queuesMax + names.size === 0) return;
   const verdict = await judgeQueues(health);
-  for (const [finding, queues] of Object.entries(verdict?.queuesByKind ?? {})) {
+  if (verdict === undefined) {
+    // Without this series, the alerts could not tell a failed check from healthy queues.
+    exposition.add("kqueuey_queue_finding", 1, { queue: "", finding: "unknown" });
+    return;
+  }
+  for (const [finding, queues] of Object.entries(verdict.queuesByKind ?? {})) {
     for (const queue of queues.filter((name, at) => at < queuesMax || names.has(name)))
       exposition.add("kqueuey_queue_finding", 1, { queue, finding });
   }
