@@ -179,6 +179,8 @@ export default defineConfig({
         test: {
           name: "extended-packages",
           ...NATIVE,
+          // Loading the sources takes about ten seconds, which each file would otherwise repeat.
+          isolate: false,
           include: [withSuffix("extended")],
           ...SYSTEM,
         },

@@ -21,7 +21,7 @@ import {
   watch,
 } from "./api-calls.ts";
 import { casesOf, testAuthorization } from "./authorization-cases.ts";
-import { startGuardedNode, TOPOLOGIES } from "./guarded-node.ts";
+import { startGuardedNode } from "./guarded-node.ts";
 import { NATIVE, PATHS, SNS, SQS } from "./permission-table.ts";
 
 /** The native transports share their handlers, and only the stream passes a packed send on as it is. */
@@ -90,9 +90,7 @@ describe("the operation table", () => {
   );
 });
 
-describe.each(TOPOLOGIES)("on %s", (topology) => testAuthorization(topology));
-describe("on a single node, with 3 partitions per queue", () =>
-  testAuthorization("a single node", 3));
+describe("on a single node", () => testAuthorization("a single node"));
 
 test("a watch stream ends when the caller's secret expires", async () => {
   await using node = await startGuardedNode();

@@ -19,7 +19,7 @@ const MAPPED_SHARE_MAX = 1 / 4;
 
 /**
  * Estimates of memory in 64-bit V8, without the texts.
- * test/job-memory.campaign.test.ts and test/failure-memory.extended.test.ts compare them with the real heap.
+ * test/job-memory.extended.test.ts and test/failure-memory.extended.test.ts compare them with the real heap.
  */
 const BYTES = {
   page: 600,
