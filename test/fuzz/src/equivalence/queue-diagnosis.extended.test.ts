@@ -36,6 +36,8 @@ interface Situation {
   readonly isExpected?: true;
   /** What a new leader reports instead, because it has not seen the cause. */
   readonly symptom?: string;
+  /** What a node may report just after its restart, because no checkpoint records the cause. */
+  readonly firstSymptom?: string;
 }
 
 /** The commands run this long after the start. */
@@ -160,6 +162,7 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
     attributes: { retentionMs: 90_000 },
     stage: (stage) => [stage.work("web-1", take(3_000)), sendSteadily(stage, 20)],
     expected: ["retention", /^\d+ deleted, the last /],
+    firstSymptom: "too_few_workers",
   },
   "full-under-a-limit": {
     jobs: 20,
@@ -423,10 +426,11 @@ test.each([
     await stack.heal();
     for (const waitMs of [0, 15_000]) {
       await stack.sleep(waitMs);
-      for (const { queue, kind } of (await json("top")).diagnoses)
-        expect
-          .soft(kind, `${queue} after a failover`)
-          .toBe(SITUATIONS[queue]?.symptom ?? SITUATIONS[queue]?.expected?.[0]);
+      for (const { queue, kind } of (await json("top")).diagnoses) {
+        const { expected, symptom, firstSymptom } = SITUATIONS[queue] ?? {};
+        const allowed = [symptom ?? expected?.[0], waitMs === 0 ? firstSymptom : undefined];
+        expect.soft(allowed, `${queue} ${waitMs} ms after a failover`).toContain(kind);
+      }
     }
     // Leaders are balanced after half a minute, and each then needs a minute to see that nothing finishes.
     await stack.sleep(90_000);
