@@ -3,8 +3,10 @@
  * process on simulated time, which the rows advance. The edges have the real clock.
  */
 import { request as httpRequest, type IncomingMessage } from "node:http";
+import { basename } from "node:path/posix";
 import { text } from "node:stream/consumers";
 import { setTimeout as pause } from "node:timers/promises";
+import { ownerOfManagedQueue } from "@kqueuey/contract";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
 import type { PlainHandler, PlainRequest, PlainResponse } from "../../src/http/exchange.ts";
 import {
@@ -87,8 +89,11 @@ test.each(ROWS.map((row) => [row.action, row.behaviour, row] as const))(
   "through edges, %s: %s",
   async (_action, _behaviour, row) => {
     const { QueueUrls: urls = [] } = await ok(sqs, "ListQueues", {});
-    for (const QueueUrl of Array.isArray(urls) ? urls : [])
-      await ok(sqs, "DeleteQueue", { QueueUrl });
+    for (const QueueUrl of Array.isArray(urls) ? urls : []) {
+      // A managed dead-letter queue is deleted together with its owner.
+      if (ownerOfManagedQueue(basename(String(QueueUrl))) === undefined)
+        await ok(sqs, "DeleteQueue", { QueueUrl });
+    }
     await row.test(sqs);
     expect(node.lines.filter((line) => line.includes('"level":"error"'))).toEqual([]);
   },
