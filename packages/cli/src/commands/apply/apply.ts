@@ -11,7 +11,13 @@ import { escapeControls, formatCount } from "../../render/table.ts";
 import { type ConfirmOptions, confirmOnCluster, warnOfChildren } from "../queue/confirm.ts";
 import { describeHeld, totalOf } from "./held-messages.ts";
 import { namingLine, planApply } from "./plan.ts";
-import { checkNothingIsLost, type Deletion, planDeletions, runDeletion } from "./prune.ts";
+import {
+  checkNothingIsLost,
+  type Deletion,
+  planDeletions,
+  runDeletion,
+  warnOfRefusal,
+} from "./prune.ts";
 import { type Change, type Outcome, type Step, subjectOf } from "./step.ts";
 
 interface Options extends ConfirmOptions {
@@ -100,13 +106,6 @@ async function apply(context: CliContext, path: string, options: Options): Promi
 /** Returns a function that prints a warning. */
 export function warnerOf(context: CliContext): (text: string) => void {
   return (text) => context.err(`warning: ${escapeControls(text)}\n`);
-}
-
-function warnOfRefusal(deletions: readonly Deletion[], warn: (text: string) => void): void {
-  if (deletions.some(({ held }) => totalOf(held) > 0))
-    warn("this plan deletes messages, so it is refused without --discard");
-  if (deletions.some(({ omission }) => omission !== undefined))
-    warn("this plan deletes what export leaves out, so it is refused without --discard");
 }
 
 /** The parent of a deleted child may be in a queue that stays, so the plan alone does not show that it will stall. */

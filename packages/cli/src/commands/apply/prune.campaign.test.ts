@@ -143,6 +143,17 @@ test.each(Object.entries(FILLS))(
   },
 );
 
+test("prune succeeds if another prune has made its deletions in the meantime", async () => {
+  const { prune, names, spy } = await setUpPrune();
+  spy.beforeCall = async (method) => {
+    if (method !== "deleteSchedule") return;
+    spy.beforeCall = () => undefined;
+    expect((await prune("--yes")).code).toBe(0);
+  };
+  expect(await prune("--yes")).toMatchObject({ code: 0, err: "" });
+  expect(await names()).toEqual(["added", "added.dead", "kept", "kept.dead"]);
+});
+
 test("prune ends the subscription of a full queue, which still gets its waiting copies", async () => {
   const { prune, own } = await setUpPrune();
   await own.topic("news").publishBatch(["a", "b"]);

@@ -7,10 +7,9 @@
  * before each deletion. The cluster has no conditional deletion, so a message can still arrive between that count and
  * the deletion. The command therefore requires a confirmation even for empty queues.
  */
-import { KQueueyError, ownerOfManagedQueue } from "@kqueuey/contract";
+import { type ErrorCode, KQueueyError, ownerOfManagedQueue } from "@kqueuey/contract";
 import { type Declarations, declarationsError } from "@kqueuey/server";
 import { readQueueStats } from "../../cluster/queue-stats.ts";
-import { ignoreMissingTopic } from "../../cluster/topic-lists.ts";
 import { formatCount } from "../../render/table.ts";
 import { exportedFileOf } from "../export/exported-file.ts";
 import {
@@ -53,6 +52,13 @@ export interface Deletion extends Resource {
 
 const ADVICE =
   "process or move the messages first, or run the command again with --discard to delete them";
+
+/** A deletion fails with one of these errors if another command has made it since the plan. */
+const ALREADY_DELETED: ReadonlySet<ErrorCode> = new Set([
+  "QUEUE_NOT_FOUND",
+  "SCHEDULE_NOT_FOUND",
+  "TOPIC_NOT_FOUND",
+]);
 
 /** Returns the deletions in the order of their execution. Throws CONFIG_INVALID if one would break a declared queue. */
 export async function planDeletions(
@@ -166,10 +172,27 @@ function chainFrom(name: string, targets: ReadonlyMap<string, string>): Readonly
   return chain;
 }
 
-/** Throws UNSAFE if the plan would delete messages, or something that `export` leaves out. */
+/** Selects the deletions that need `--discard`: those of messages, and those of something that `export` leaves out. */
+function lossesOf(
+  deletions: readonly Deletion[],
+): Readonly<Record<"holding" | "omitted", readonly Deletion[]>> {
+  return {
+    holding: deletions.filter(({ held }) => totalOf(held) > 0),
+    omitted: deletions.filter(({ omission }) => omission !== undefined),
+  };
+}
+
+/** Tells the user of a dry run that the plan needs `--discard`. */
+export function warnOfRefusal(deletions: readonly Deletion[], warn: (text: string) => void): void {
+  const { holding, omitted } = lossesOf(deletions);
+  if (holding.length > 0) warn("this plan deletes messages, so it is refused without --discard");
+  if (omitted.length > 0)
+    warn("this plan deletes what export leaves out, so it is refused without --discard");
+}
+
+/** Throws UNSAFE if the plan needs `--discard`. */
 export function checkNothingIsLost(deletions: readonly Deletion[]): void {
-  const holding = deletions.filter(({ held }) => totalOf(held) > 0);
-  const omitted = deletions.filter(({ omission }) => omission !== undefined);
+  const { holding, omitted } = lossesOf(deletions);
   // Both kinds are named, because --discard permits both.
   const reasons = [
     ...describeFirst(holding, ({ held }) => [`holds ${describeHeld(held)}`, ADVICE]),
@@ -207,7 +230,9 @@ export async function runDeletion(deletion: Deletion): Promise<void> {
     const text = `${subjectOf(deletion.subject)} was not deleted, because it now holds ${describeHeld(held)}`;
     throw new KQueueyError("UNSAFE", `${text}: ${ADVICE}`);
   }
-  await deletion.remove().catch(unlessMissing).catch(ignoreMissingTopic);
+  await deletion.remove().catch((error: unknown) => {
+    if (!KQueueyError.is(error) || !ALREADY_DELETED.has(error.code)) throw error;
+  });
 }
 
 /** A queue keeps a dead-letter policy that the file leaves out, and would lose it together with its target. */
