@@ -1,5 +1,5 @@
 /** The scenarios for the order, the failures, the limits and the management of jobs. */
-import { FlowProducer, QueueEvents } from "bullmq";
+import { QueueEvents } from "bullmq";
 import { expect, onTestFinished } from "vitest";
 import { until } from "../../harness/until.ts";
 import type { JobSystem } from "./job-system.ts";
@@ -16,7 +16,7 @@ const DELAYED = { bullmq: { delay: HOUR_MS }, kqueuey: { delayMs: HOUR_MS } };
 /** Without `strictPriority`, an older job would start before the last of these. */
 const URGENT = Array.from({ length: 12 }, (_, index) => `urgent ${index}`);
 
-/** The scenarios for the rows that are not about deduplication. */
+/** The scenarios for the rows that are not about deduplication or flows. */
 export const JOB_SCENARIOS: ScenarioTable = {
   '`queue.add("charge", data)`': [
     {
@@ -287,38 +287,6 @@ export const JOB_SCENARIOS: ScenarioTable = {
             kqueuey: async (queue) => (await queue.result(id)).progress,
           });
         await duringFirstJob(system, async () => await expect.poll(progress).toBe("started"));
-      },
-    },
-  ],
-  flows: [
-    {
-      title: "the second job of a chain runs once, after the first has succeeded",
-      attributes: { attempts: 2 },
-      runs: ["child", "child", "parent"],
-      async run(system) {
-        const failOnce = () => system.runs.length === 1 && fail();
-        await system.either({
-          async bullmq({ name: queueName, opts: { connection } }) {
-            const flows = new FlowProducer({ connection });
-            onTestFinished(() => flows.close());
-            const children = [{ name: "child", queueName, opts: { attempts: 2 } }];
-            await flows.add({ name: "parent", queueName, children });
-            system.work(failOnce);
-          },
-          async kqueuey(queue) {
-            await queue.send("child");
-            queue.work(
-              ({ text }, { send }) => {
-                system.runs.push(text);
-                if (text === "child") send(queue, "parent");
-                failOnce();
-              },
-              { onError: () => undefined },
-            );
-          },
-        });
-        await waitForRuns(system, 3);
-        await settle(system);
       },
     },
   ],

@@ -12,12 +12,13 @@ import { requireTool } from "../../tools/cache.ts";
 import { TOOLS } from "../../tools/catalogue.ts";
 import { openBullMq } from "./bullmq-system.ts";
 import { DEDUPLICATION_SCENARIOS } from "./deduplication-scenarios.ts";
+import { FLOW_SCENARIOS } from "./flow-scenarios.ts";
 import { JOB_SCENARIOS } from "./job-scenarios.ts";
 import type { Recipes } from "./job-system.ts";
 import { openKQueuey } from "./kqueuey-system.ts";
 
 const ROOT = fileURLToPath(new URL("../../../../", import.meta.url));
-const SCENARIOS = { ...DEDUPLICATION_SCENARIOS, ...JOB_SCENARIOS };
+const SCENARIOS = { ...DEDUPLICATION_SCENARIOS, ...JOB_SCENARIOS, ...FLOW_SCENARIOS };
 const cluster = shareCluster({ nodes: 1 });
 
 test("each row of the guide has a scenario, and states the differences that its scenarios show", () => {
