@@ -1,5 +1,5 @@
 /** Tests how the steps of one check are run, and how a hang is detected. */
-import { tmpdir } from "node:os";
+import { constants, getPriority, tmpdir } from "node:os";
 import { expect, test } from "vitest";
 import { runCheck } from "./check.ts";
 
@@ -22,6 +22,13 @@ test.runIf(process.platform === "linux")("a check reports the CPU time of its st
   const step = "while (process.cpuUsage().user < 100_000);";
   const run = await runCheck(checkOf(step, step), tmpdir());
   expect(run.cpuMs).toBeGreaterThanOrEqual(180);
+});
+
+test("a check of low priority lowers the priority of its steps, and not that of the runner", async () => {
+  const before = getPriority();
+  const step = `while (require("node:os").getPriority() !== ${constants.priority.PRIORITY_LOW});`;
+  const run = await runCheck({ ...checkOf(step), isLowPriority: true }, tmpdir(), 60_000);
+  expect([run.outcome, getPriority()]).toEqual(["passed", before]);
 });
 
 test("a step that produces no output for too long is killed as hung", async () => {

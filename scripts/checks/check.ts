@@ -6,6 +6,8 @@
  * output, which indicates a hang.
  */
 import { type ChildProcess, spawn } from "node:child_process";
+import { writeFileSync } from "node:fs";
+import { constants, setPriority } from "node:os";
 import { takeChildCpuMs } from "./child-cpu.ts";
 
 /** Longer than any single test's timeout, and than the installation of any one external tool. */
@@ -26,6 +28,8 @@ export interface Check {
   readonly kinds?: readonly TestKind[];
   /** Whether to show the output while the check runs, instead of only after a failure. */
   readonly live?: boolean;
+  /** Whether the check gets only the CPU time that other processes leave. Its own limits must then count CPU time. */
+  readonly isLowPriority?: boolean;
 }
 
 /** The name of a project in `vitest.config.ts`. */
@@ -70,17 +74,16 @@ export async function runCheck(
   let outcome: CheckRun["outcome"] = "passed";
   let cpuMs = 0;
   for (const step of check.steps) {
-    outcome = await runStep(step, { root, silenceMsMax, env: check.env, onOutput });
+    outcome = await runStep(step, { ...check, root, silenceMsMax, onOutput });
     cpuMs += takeChildCpuMs();
     if (outcome !== "passed") break;
   }
   return { outcome, output, cpuMs, durationMs: performance.now() - startedMs };
 }
 
-interface StepOptions {
+interface StepOptions extends Pick<Check, "env" | "isLowPriority"> {
   readonly root: string;
   readonly silenceMsMax: number;
-  readonly env: Check["env"];
   onOutput(text: string): void;
 }
 
@@ -93,6 +96,7 @@ function runStep(args: readonly string[], options: StepOptions): Promise<CheckRu
       env: { ...process.env, ...options.env, FORCE_COLOR: "0", NO_COLOR: "1" },
     });
     running.add(child);
+    if (options.isLowPriority === true && child.pid !== undefined) lowerPriority(child.pid);
     const finish = (outcome: CheckRun["outcome"]): void => {
       if (!running.delete(child)) return;
       clearTimeout(watchdog);
@@ -113,6 +117,17 @@ function runStep(args: readonly string[], options: StepOptions): Promise<CheckRu
     });
     child.once("exit", (code) => finish(code === 0 ? "passed" : "failed"));
   });
+}
+
+function lowerPriority(pid: number): void {
+  const { PRIORITY_LOW } = constants.priority;
+  setPriority(pid, PRIORITY_LOW);
+  try {
+    // Linux may first divide the CPU among autogroups, and each detached process has its own.
+    writeFileSync(`/proc/${pid}/autogroup`, String(PRIORITY_LOW));
+  } catch {
+    // This system has no autogroups, or does not let us change them.
+  }
 }
 
 function killGroup(child: ChildProcess): void {

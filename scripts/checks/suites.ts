@@ -129,7 +129,7 @@ export function suites(
   const system = vitest("core system tests", "system");
   const campaigns = vitest("campaigns", "campaign");
   const boundaries = vitest("boundary tests", "boundary");
-  const extended = vitest("extended tests", "extended");
+  const remaining = vitest("boundary and extended tests", "boundary", "extended");
   // The tests start the same programs many times. Node 20 ignores this variable.
   const cached = { NODE_COMPILE_CACHE: join(folder, "compile-cache") };
   const withAllReleases = (tests: Check): Check =>
@@ -148,17 +148,18 @@ export function suites(
     ...STATIC,
     FUZZ_SMOKE,
   ];
-  // Tests with real processes are subject to timing, so nothing runs beside them.
+  // Tests with real processes are subject to timing, so a check beside them gets only the time in which they wait.
+  const otherSeeds = [simulation("engine", 26, 200), simulation("stack", 91, 260)].map(
+    (seeds): Check => ({ ...seeds, isLowPriority: true }),
+  );
   const full =
     paths.length > 0
       ? [[BUILD], [TOOLS, DOCS_SITE], [withAllReleases(vitest("selected tests"))]]
       : [
           quick,
           ...core,
-          [TOOLS, ...deterministic, DOCS_SITE, EQUIVALENCE],
-          [simulation("engine", 26, 200), PLANTED_BUGS, simulation("stack", 91, 260), OTHER_COSTS],
-          [withAllReleases(boundaries)],
-          [withAllReleases(extended)],
+          [TOOLS, PLANTED_BUGS, OTHER_COSTS, EQUIVALENCE, DOCS_SITE, ...deterministic],
+          [withAllReleases(remaining), ...otherSeeds],
         ];
   return new Map([
     ["check", [[BUILD], STATIC, [inProcess]]],
