@@ -56,13 +56,19 @@ function describe(rows: readonly (readonly unknown[])[]): string {
 }
 
 function* checkAttributes(
-  { model, snapshots }: JobQueue,
+  { auditor, model, snapshots }: JobQueue,
   settings: readonly TimedSettings[],
 ): Iterable<string> {
   for (const [at, { index, version, attributes, storedJobs }] of snapshots.entries()) {
     if (attributes === snapshots[at - 1]?.attributes) continue;
     const synced = version > 0 ? settings.findLast((each) => each.version <= version) : undefined;
-    const what = findGroupDifference(storedJobs, (synced ?? attributes).jobs);
+    // A sealed partition in group 0 is described with the queue's newest version, which it may not have yet.
+    const newest = auditor.jobSettings.findLast(
+      (each) => each.queueId === model.id && each.version > 0 && each.index <= index,
+    );
+    const isSealed = model.sealedAt > 0 && model.sealedAt <= index;
+    const expected = (isSealed ? newest : undefined) ?? synced ?? attributes;
+    const what = findGroupDifference(storedJobs, expected.jobs);
     if (what !== undefined) yield `at index ${index}, version ${version} of ${model.name} ${what}`;
   }
 }
