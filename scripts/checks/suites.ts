@@ -139,17 +139,10 @@ export function suites(
     [BUILD, simulation("stack", 1, 2, "--twice")],
     [slow, system],
   ];
-  const deterministic = [
-    campaigns,
-    simulation("stack", 1, 90),
-    simulation("engine", 1, 25),
-    COSTS,
-    PROGRAMS,
-    ...STATIC,
-    FUZZ_SMOKE,
-  ];
+  const gateSeeds = [simulation("stack", 1, 90), simulation("engine", 1, 25)];
+  const shortChecks = [COSTS, PROGRAMS, ...STATIC, FUZZ_SMOKE];
   // Tests with real processes are subject to timing, so a check beside them gets only the time in which they wait.
-  const otherSeeds = [simulation("engine", 26, 200), simulation("stack", 91, 260)].map(
+  const allSeeds = [simulation("engine", 1, 200), simulation("stack", 1, 260)].map(
     (seeds): Check => ({ ...seeds, isLowPriority: true }),
   );
   const full =
@@ -158,14 +151,17 @@ export function suites(
       : [
           quick,
           ...core,
-          [TOOLS, PLANTED_BUGS, OTHER_COSTS, EQUIVALENCE, DOCS_SITE, ...deterministic],
-          [withAllReleases(remaining), ...otherSeeds],
+          [TOOLS, PLANTED_BUGS, campaigns, OTHER_COSTS, EQUIVALENCE, DOCS_SITE, ...shortChecks],
+          [withAllReleases(remaining), ...allSeeds],
         ];
   return new Map([
     ["check", [[BUILD], STATIC, [inProcess]]],
     ["quick", [quick]],
     ["core", core],
-    ["gate", [[BUILD], deterministic, [live({ ...boundaries, env: cached })]]],
+    [
+      "gate",
+      [[BUILD], [campaigns, ...gateSeeds, ...shortChecks], [live({ ...boundaries, env: cached })]],
+    ],
     ["full", full],
   ]);
 }
