@@ -90,7 +90,7 @@ const globOf = (path: string): string => (path.endsWith("/") ? `${path}**/*.test
 const CORE_SYSTEM = CORE_SYSTEM_TESTS.map(globOf);
 const BOUNDARY = BOUNDARY_TESTS.map(globOf);
 
-/** These extended tests start so many nodes that they would starve any test beside them, so they run last and alone. */
+/** These extended tests start so many nodes that they would starve another test file, so they run last, one by one. */
 const LARGE = [
   "test/system/cli/dev-scale.test.ts",
   "test/system/cluster/scale-out.test.ts",

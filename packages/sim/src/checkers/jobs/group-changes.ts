@@ -1,6 +1,7 @@
 /**
  * Checks the pauses and the limits of single message groups. The model of group 0 merges the commands, so each queue
  * and partition must have exactly the result for its version. A pause must be in force everywhere from its response on.
+ * A sealed partition in group 0 does not expose its own attributes, so only its deliveries show what it enforces.
  */
 import { toHex } from "@kqueuey/base";
 import type { JobAttributes as StoredAttributes } from "@kqueuey/queue";
